@@ -23,7 +23,7 @@ import { oncePool } from '../support/once-pool.ts'
 import { startResendMock } from '../support/resend-mock.ts'
 import type { TestDatabase } from '../support/test-database.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
-import { page } from './pages.ts'
+import { blocks, page } from './pages.ts'
 
 const secret = 'whsec_of_the_documents_0123456789'
 let database: TestDatabase
@@ -59,11 +59,12 @@ async function configuration(
 }
 
 /** A document's files, with its configuration connected to a simulated Stripe. */
-async function withStripe(path: string) {
+async function withStripe(path: string, config?: string) {
   const simulated = await simulateStripe()
   closing.push(() => simulated.close())
   for (const [name, value] of Object.entries(simulated.env)) vi.stubEnv(name, value)
   const files = await open(path)
+  if (config) writeFileSync(join(files.directory, 'hookledger.config.ts'), config)
   const hookledger = await configuration(files)
   simulated.connect(hookledger)
   return { simulated, files, hookledger }
@@ -227,22 +228,27 @@ describe('docs/guides/checkout.md', () => {
 })
 
 describe('README.md', () => {
-  it('fulfills an order whose webhooks are repeated, and spends the credits of a plan', async () => {
-    await rowsOf(`create table public.orders (id int primary key, total int, currency text, state text);
-      insert into public.orders values (1, 4900, 'usd', 'open')`)
-    const { simulated, files, hookledger } = await withStripe('README.md')
+  it('sells and refunds on the table of init --orders, and spends the credits of a plan', async () => {
+    const [example] = blocks(page('README.md'))
+    const pasted = configFile({}, false, 'orders').replace(/^import [^]*?^\}\)$/m, () => example.text)
+    const { simulated, files, hookledger } = await withStripe('README.md', pasted)
+    const { charge, setup, drill } = await files.load('hookledger.config.ts')
+    await oncePool(database.url, (pool) => setup(pool).then(() => drill.order(pool)))
     const events = []
     simulated.double.onEvent((event) => events.push(event))
-    const session = { amount: 4900, paymentIntentMetadata: hookledger.orders.tag(1) }
+    const session = { amount: 4900, currency: 'eur', paymentIntentMetadata: hookledger.orders.tag(1) }
     await simulated.pay(simulated.double.createSession(session).id)
     for (const event of events)
       await hookledger.ingest(stripeDelivery(event, { secret: simulated.double.signingSecret }))
     await hookledger.runOnce({ budgetMs: 60_000, checks: false })
-    expect(await rowsOf('select state from public.orders')).toEqual([{ state: 'paid' }])
+    expect(await rowsOf('select status from public.orders')).toEqual([{ status: 'paid' }])
+    simulated.double.refund({ charge: events.find(({ type }) => type === 'charge.succeeded').data.object.id })
+    await simulated.settle()
+    expect(await rowsOf('select status from public.orders')).toEqual([{ status: 'refunded' }])
+    await hookledger.reconcile()
 
     const sale = { subject: 'user:1', product: 'pro', successUrl: 'https://example.com/' }
     await simulated.pay((await hookledger.billing.checkout(sale)).id)
-    const { charge } = await files.load('hookledger.config.ts')
     await Promise.all(['a', 'a', 'b'].map((job) => charge('1', job)))
     expect(await hookledger.billing.balance('user:1', 'tokens')).toBe(980)
     expect(await rowsOf('select kind from hookledger.findings')).toEqual([])

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { createHookledger, handle, type HookledgerOptions } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
+import { checkOrdersSetup } from '../../src/orders/checks/setup.ts'
 import { checkOrders } from '../../src/orders/start/first-start.ts'
 import { paid, refund, useOwnShop } from './own-scene.ts'
 import { deliver, Provider, rowsQuery, shopConfig, shopOrders } from './own-shop.ts'
@@ -40,6 +41,18 @@ it('warns of an id without an index, and accepts a view', async () => {
     orders: { rows: 'select * from shop.seen -- all' },
   })
   expect(view.warnings.join()).not.toContain('orders')
+})
+
+it('has doctor name the states that are none of the four', async () => {
+  const { parts, rows } = await openShop({
+    before: `insert into shop.carts (id, status) values (1, 'pending'), (2, 'paid'), (3, 'canceled'), (4, 'external')`,
+  })
+  const doctor = () => checkOrdersSetup(parts.config, parts.database())
+  expect(await doctor()).toEqual([])
+  await rows(`insert into shop.carts (id, status) values (5, 'new'), (6, 'new'), (7, null)`)
+  expect(await doctor()).toMatchObject([
+    { severity: 'problem', message: expect.stringContaining('the state "new" and null, so') },
+  ])
 })
 
 const archive = `drop table if exists shop.old, shop.parted, shop.priced cascade;

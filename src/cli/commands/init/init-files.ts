@@ -27,8 +27,8 @@ export function configFile(
     handlers: ['handle, stripe', `${handler}\n\n`, handlers],
     checkout: ['custom, hold, stripe', checkoutDeclarations, checkoutOptions(new Date())],
     orders: call
-      ? ['http, stripe, type TransactionClient', '', orders('shop', shopRoute(call))]
-      : ['custom, NotDone, stripe, type TransactionClient', '', orders('warehouse', warehouse)],
+      ? ['http, stripe', '', orders('shop', shopRoute(call))]
+      : ['custom, NotDone, stripe', '', orders('warehouse', warehouse)],
     billing: ['stripe', '', catalogue],
   }[way]
   const hasOwnNames = hasOldEndpoint || Object.keys(names).length > 0
@@ -159,7 +159,7 @@ ${setupLines('orders')}
 
 // Both commands get their test orders from here.
 export const drill = {
-  async order(db: TransactionClient) {
+  async order(db: import('hookledger').TransactionClient) {
     const { rows } = await db.query<{ id: string }>(
       "insert into public.orders (total, currency) values (4900, 'EUR') returning id",
     )
