@@ -3,13 +3,13 @@ import { z } from 'zod'
 import { readBuyerAccount } from '../../billing/calls/reads/reads.ts'
 import { billingOf } from '../../billing/calls/sellers.ts'
 import { presentName, type Catalogue } from '../../billing/rules/catalogue.ts'
+import { saleKinds } from '../../billing/rules/credits/history-labels.ts'
 import { historyOf } from '../../billing/rules/credits/history.ts'
 import { creditBalances } from '../../billing/rules/credits/reads.ts'
 import { mergedSubjectsSql, subscriptionsOf } from '../../billing/rules/overview.ts'
 import { memoSql } from '../../billing/rules/subscription/memo.ts'
 import type { ResolvedConfig } from '../../library/config/options.ts'
 import type { Database } from '../../base/postgres/executor.ts'
-import { presentSubject } from '../../base/postgres/present-subject.ts'
 import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
 import { readSavedCard, savedCardView } from './top-ups.ts'
 
@@ -83,12 +83,11 @@ export async function readAccount(
   const { catalogue } = billingOf(config)
   const [plans, sales, account, stored, { entries }] = await Promise.all([
     readPlans(db, catalogue, subject),
-    saleKinds(db, subject),
+    saleKinds(db.schema, db, subject),
     readBuyerAccount(config, db.schema, db, subject),
     creditBalances(db.schema, db, subject),
     historyOf(db.schema, db, { subject, limit: 100 }),
   ])
-  const takeBacks = await takeBackReasons(db, subject, entries)
   return {
     is_free: account.free,
     status: account.status,
@@ -106,49 +105,15 @@ export async function readAccount(
         upcoming: String(parts?.upcoming ?? 0),
       }
     }),
-    history: entries.map(({ order, ...entry }) => ({
+    history: entries.map(({ order, product: _product, cause, ...entry }) => ({
       ...entry,
-      ...(entry.kind === 'spend' &&
-        takeBacks.has(`${entry.credit} ${entry.key}`) && {
-          kind: 'revoke',
-          reason: takeBacks.get(`${entry.credit} ${entry.key}`) ?? null,
-        }),
+      // Credits that were taken back by hand are stored as a spend.
+      ...(entry.kind === 'spend' && cause === 'manual' && entry.reason !== null && { kind: 'revoke' }),
       amount: String(entry.amount),
       order_id: order,
       sale: sales.get(order ?? '') ?? null,
     })),
   }
-}
-
-/** Credits that were taken back by hand are stored as a spend with an audit entry. The keys are `CREDIT KEY`. */
-async function takeBackReasons(
-  db: Database,
-  subject: string,
-  entries: readonly { readonly key: string | null }[],
-): Promise<Map<string, string>> {
-  const keys = entries.flatMap(({ key }) => (key?.startsWith('taken-back:') ? key : []))
-  if (keys.length === 0) return new Map()
-  const rows = await db.query<Record<'credit' | 'key' | 'reason', string>>({
-    text: `select credit, key, reason from ${db.schema}credit_history
-      where subject = ${presentSubject(db.schema, '$1::text')} and key = any ($2::text[]) and kind = 'spend' and reason is not null`,
-    values: [subject, keys],
-  })
-  return new Map(rows.map(({ credit, key, reason }) => [`${credit} ${key}`, reason]))
-}
-
-/** What each of the subject's sales billed, by order. */
-async function saleKinds(db: Database, subject: string): Promise<Map<string, string>> {
-  const s = db.schema
-  const rows = await db.query<{ order_id: string; kind: string }>({
-    text: `select o.order_id, case when e.data ->> 'reason' <> 'period' then e.data ->> 'reason'
-        when row_number() over (partition by e.data ->> 'subscription', e.data ->> 'reason' order by e.data ->> 'paidAt', e.decision_id) = 1
-        then 'subscription' else 'renewal' end as kind
-      from ${s}orders o cross join lateral (
-        select * from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'sale' and e.data ? 'lines' offset 0) e
-      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'`,
-    values: [subject],
-  })
-  return new Map(rows.map(({ order_id: id, kind }) => [id, kind]))
 }
 
 type UnpaidBill = View<typeof planView>['unpaid_bills'][number]

@@ -1,5 +1,6 @@
 /** A subject's credit history as its account page shows it: one entry per event, however many lots it touched. */
 import type { Queryable } from './call.ts'
+import { labelSql, saleKinds } from './history-labels.ts'
 import { checkedName, invalidCredit } from './input.ts'
 import { isoTimeSql } from './reads.ts'
 
@@ -25,7 +26,25 @@ export interface HistoryPage<Credit extends string = string> {
     readonly amount: number
     /** Of a spend or a manual grant. Null for a day's total that retention has made. */
     readonly key: string | null
-    /** Of a manual grant, or `free plan`. */
+    /** The catalogue's name for what was sold. Null without a sale, or if the entry covers several products. */
+    readonly product: string | null
+    /**
+     * `subscription` is the first paid period, `change` a plan change, and `manual` an entry with a `reason`. A
+     * `restore` has the cause that it undoes. Null for your app's spends and for expiries, and for a take-back
+     * that could have several causes, as in a period with both a refund and a plan change.
+     */
+    readonly cause:
+      | 'purchase'
+      | 'subscription'
+      | 'renewal'
+      | 'trial'
+      | 'change'
+      | 'refund'
+      | 'dispute'
+      | 'free'
+      | 'manual'
+      | null
+    /** Of a manual grant or take-back, as it was typed, or `free plan`. */
     readonly reason: string | null
     /** The sale that granted or took back the credits, as `overview` lists it. */
     readonly order: string | null
@@ -48,9 +67,10 @@ export async function historyOf(
   for (let start: string | undefined = position[0]; start !== undefined && rows.length <= limit;) {
     const span: { kind: string | null; line: string; cursor: string }[] = await q.query({
       text: `select kind, (extract(epoch from at) * 1000000)::bigint || '.' || place as cursor,
-          json_build_object('at', ${isoTimeSql('at')}, 'credit', credit, 'kind', kind, 'amount', amount, 'key', key, 'reason', reason,
-            'order', order_id)::text as line
-        from ${schema}credit_events($1::text, $2::text, timestamptz 'epoch' + $3::text::bigint * interval '1 microsecond', $4::text::bigint, $5::text::int)`,
+          json_build_object('at', ${isoTimeSql('at')}, 'credit', credit, 'kind', kind, 'amount', amount, 'key', key,
+            'product', label.product, 'cause', label.cause, 'reason', label.reason, 'order', order_id)::text as line
+        from ${schema}credit_events($1::text, $2::text, timestamptz 'epoch' + $3::text::bigint * interval '1 microsecond', $4::text::bigint, $5::text::int) v
+        ${labelSql(schema)} order by at desc, place desc`,
       values: [
         checkedName(subject, 'subject'),
         credit ?? null,
@@ -62,8 +82,15 @@ export async function historyOf(
     rows.push(...span.filter(({ kind }) => kind !== null))
     start = span.find(({ kind }) => kind === null)?.cursor
   }
+  const entries = rows
+    .slice(0, limit)
+    .map(({ line }) => JSON.parse(line) as { cause: string | null; order: string })
+  const hasSale = entries.some(({ cause }) => cause === 'sale')
+  const sales = hasSale ? await saleKinds(schema, q, subject) : undefined
+  for (const entry of entries)
+    if (entry.cause === 'sale') entry.cause = sales?.get(entry.order) ?? null
   return {
-    entries: rows.slice(0, limit).map(({ line }) => JSON.parse(line) as HistoryPage['entries'][0]),
+    entries: entries as unknown as HistoryPage['entries'],
     cursor: rows.length > limit ? (rows[limit - 1]?.cursor ?? null) : null,
   }
 }
