@@ -4,13 +4,15 @@
  */
 const words = (text: string): string[] => text.trim().split(/\s+/)
 
-/** The sections of the help. The first has the everyday commands, and the others are advanced. */
+/** The sections of the help. The first has the commands of an ordinary app, and the others need `--all`. */
 export const commandSections: Readonly<Record<string, readonly string[]>> = {
-  Everyday: words('init dev migrate doctor status explain payments problems repair replay'),
-  Testing: words('send drill rehearse reset'),
-  Running: words('start console notify audit prune'),
-  'Events and recovery': words('dead outbox reconcile restored rescan adopt'),
-  'Customers and billing': words('add billing credits grant subject export erase'),
+  Everyday: words(
+    'init dev drill migrate doctor status explain problems repair reconcile audit billing',
+  ),
+  Testing: words('send rehearse reset'),
+  Running: words('start console notify prune'),
+  'Events and recovery': words('payments replay dead outbox restored rescan adopt'),
+  'Customers and billing': words('add credits grant subject export erase'),
   'Custom workflows': words('graph shadow'),
 }
 

@@ -128,14 +128,14 @@ describe('hookledger audit', () => {
   it('exits 0 while every guarantee holds, an open finding or not', async () => {
     const { code, stdout } = await hookledger('audit')
     expect(code).toBe(0)
-    expect(stdout).toContain('P2 holds  one effect')
+    expect(stdout).toMatch(/^holds {2}one effect/m)
     expect(stdout).toContain("every guarantee holds in Hookledger's tables")
     expect(stdout).toContain('not covered: your own tables')
   })
 
   it('exits 3 on a broken promise and names what broke it', async () => {
     const key = await fixture.event({ id: 'evt_stray', type: 'plan.updated' })
-    const { code, stdout } = await hookledger('audit')
+    const { code, stdout } = await hookledger('audit', '--verbose')
     expect(code).toBe(3)
     expect(stdout).toContain('P5 BROKEN')
     expect(stdout).toContain(`event:${key}: plan.updated evt_stray has no state and no decision`)
@@ -271,7 +271,7 @@ describe('hookledger migrate, doctor and prune', () => {
         expect(text).toContain(`schema hookledger in database ${empty.name} at ${host}`)
         expect(text).not.toContain(password || 'postgres://')
       }
-      expect(again.stderr).not.toContain('P9')
+      expect(again.stderr).not.toContain('restriction of payloads')
       await using dev = fakeDev(empty.url)
       const beside = await run(['migrate', '--config', config], { variables: dev.variables })
       expect(beside.stderr).toContain('the database of the running "hookledger dev"')
@@ -279,7 +279,8 @@ describe('hookledger migrate, doctor and prune', () => {
       expect((await on('prune')).code).toBe(0)
       const doctor = await on('doctor', '--verbose')
       expect(doctor.stdout).toContain('no problems found')
-      expect(doctor.stdout).toContain('guarantee P9')
+      expect(doctor.stdout).toContain('the restriction of payloads')
+      expect(doctor.stdout).not.toMatch(/\bP\d/)
       expect(doctor.stdout).toMatch(
         /event types[^]+ {2}refund\.failed[^]+read permission[^]+ {2}Subscriptions/,
       )

@@ -302,7 +302,7 @@ describe('hookledger outbox retry, resolve and discard', () => {
 
   it('keep every promise of the audit', async () => {
     const { code, stdout } = await hookledger('audit')
-    expect(stdout).toContain('P6 holds  one external operation')
+    expect(stdout).toContain('holds  one external operation')
     expect(code).toBe(0)
   })
 })

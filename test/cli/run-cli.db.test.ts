@@ -14,7 +14,10 @@ const { version } = JSON.parse(
 describe('hookledger', () => {
   it('prints its version and its help on stdout', async () => {
     expect(await run(['--version'])).toEqual({ code: 0, stdout: `${version}\n`, stderr: '' })
-    const help = await run(['--help'])
+    const short = (await run(['--help'])).stdout
+    expect(short.match(/^ {2}[a-z]+ /gm)).toHaveLength(12)
+    expect(short).toContain('hookledger --help --all')
+    const help = await run(['--help', '--all'])
     expect(help.code).toBe(0)
     for (const name of Object.keys(commands))
       expect(help.stdout.includes(`\n  ${name} `)).toBe(!name.startsWith('internal-'))

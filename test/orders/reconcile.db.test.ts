@@ -232,6 +232,8 @@ it('sets restoring only for the repair of a row that differs', async () => {
   await shop.reconcile()
   await shop.repair('row_differs', { choice: 'restore' })
   expect([await shop.summary(), told]).toEqual(['paid fulfilled', [false, false, true]])
+  const rowStates = `select concat_ws(' ', previous_state ->> 'row', new_state ->> 'row') from repairs`
+  expect(await shop.column(rowStates)).toEqual(['closed paid'])
 })
 
 it('runs changed in the commit of restore, and of a payment that is struck out', async () => {

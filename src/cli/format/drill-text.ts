@@ -4,27 +4,26 @@ import type { DrillReport, FaultReport, PromiseReport } from '../../testing/dril
 import type { Style } from './output.ts'
 import { duration, joinLines, plural } from './table.ts'
 
-/** How many of what was left out are named, without `--verbose`. */
-const mostNamed = 5
-
 export function drillText(report: DrillReport, isVerbose: boolean, style: Style): string {
   const { promises, faults, cases, not_a_release_decision: no } = report
   const plays = Object.values(report.in_memory).reduce((sum, count) => sum + count, 0)
   const shown = promises.filter((each) => isVerbose || each.lacks_case)
+  const titled = (text: string): string =>
+    text.replace(/\bP\d+\b/g, (id) => `"${promises.find((each) => each.id === id)?.title ?? id}"`)
   return joinLines([
     report.no_go === null
       ? style.good('GO: every case that ran passed')
-      : style.bad(`NO GO: ${report.no_go}`),
-    ...faults.flatMap((fault) => faultLines(fault, style)),
-    ...crashPointLines(report),
+      : style.bad(`NO GO: ${isVerbose ? report.no_go : titled(report.no_go)}`),
+    ...faults.flatMap((fault) => faultLines(fault, isVerbose, style)),
+    ...crashPointLines(report, isVerbose),
     '',
     // After an early stop, no guarantee has a case, which the lines above already say.
     ...(report.stopped_early && !isVerbose ? [] : shown).map((each) =>
-      promiseLine(each, faults, style),
+      `${isVerbose ? each.id.padEnd(4) : ''}${promiseLine(each, faults, style)}`,
     ),
     no !== null && !report.stopped_early && `${style.warning('not a release decision')}: ${no}`,
     ...report.not_covered.map((what) => `not covered: ${what}`),
-    leftOutLine(report.left_out, isVerbose ? Infinity : mostNamed),
+    leftOutLine(report.left_out, isVerbose),
     ...(isVerbose ? recoveryLines(report) : []),
     style.faint(
       `${plural(cases.length, 'case')} with processes and a database, ${plural(plays, 'play')} in memory, in ${duration(report.took_ms)}, seed ${report.seed}`,
@@ -32,7 +31,7 @@ export function drillText(report: DrillReport, isVerbose: boolean, style: Style)
   ])
 }
 
-function faultLines(fault: FaultReport, style: Style): string[] {
+function faultLines(fault: FaultReport, isVerbose: boolean, style: Style): string[] {
   const { cases, replay } = fault
   const history = caseOf(fault.case)?.history.replaceAll('-', ' ')
   // One event is no schedule, and the case's name already says which it is.
@@ -40,19 +39,18 @@ function faultLines(fault: FaultReport, style: Style): string[] {
   return [
     '',
     style.bad(`Failed${history === undefined ? '' : ` in the case "${history}"`}: ${fault.detail}`),
-    `  ${fault.fault} (${fault.promise}, ${plural(cases, 'case')}), first seen in ${fault.case}`,
+    isVerbose
+      ? `  ${fault.fault} (${fault.promise}, ${plural(cases, 'case')}), first seen in ${fault.case}`
+      : `  ${fault.fault} (${plural(cases, 'case')})`,
     ...(schedule.length === 0 ? [] : ['  smallest schedule that reproduces it:']),
     ...schedule.map((line, at) => `    ${at + 1}. ${line}`),
     ...(replay === null ? [] : [`  again: ${replay}`]),
   ]
 }
 
-function crashPointLines({
-  stopped_early: hasStopped,
-  crash_points: points,
-}: DrillReport): string[] {
+function crashPointLines({ stopped_early: hasStopped, crash_points: points }: DrillReport, isVerbose: boolean): string[] {
   const line = (name: string, title: string, result: string): string =>
-    `  ${result.padEnd(7)} ${title} (${name.replace('/-', '')})`
+    `  ${result.padEnd(7)} ${title}${isVerbose ? ` (${name.replace('/-', '')})` : ''}`
   if (hasStopped)
     return [
       '',
@@ -80,12 +78,12 @@ function promiseLine(promise: PromiseReport, faults: DrillReport['faults'], styl
           ? style.warning('no case')
           : style.faint('none   ')
   const why = count > 0 || none === null ? plural(count, 'case') : none
-  return `${id.padEnd(3)} ${word} ${title} ${style.faint(`(${why})`)}`
+  return `${word} ${title} ${style.faint(`(${why})`)}`
 }
 
-function leftOutLine(names: readonly string[], most: number): string | false {
-  const more = names.length > most ? `, and ${names.length - most} more` : ''
-  return names.length > 0 && `left out: ${names.slice(0, most).join(', ')}${more}`
+function leftOutLine(names: readonly string[], isVerbose: boolean): string | false {
+  const count = `${plural(names.length, 'test')}, which --verbose names`
+  return names.length > 0 && `left out: ${isVerbose ? names.join(', ') : count}`
 }
 
 function recoveryLines({ recovery }: DrillReport): string[] {

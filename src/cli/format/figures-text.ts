@@ -22,8 +22,8 @@ export function figuresText(
   }
   if (days.length === 0) return []
   return [
-    `Today (UTC): ${line(days.filter(({ day }) => day === today))}`,
-    `30 days: ${line(days)}`,
+    `Sales today (UTC), before refunds: ${line(days.filter(({ day }) => day === today))}`,
+    `Sales in 30 days, before refunds: ${line(days)}`,
     '',
   ]
 }

@@ -13,6 +13,8 @@ export function repairEntries(
   const { finding_kind: kind, decision_id: decision, verified_at: verifiedAt } = repair
   const entry = entriesAbout({ kind: 'finding', id: repair.finding_id }, { decision_id: decision })
   const moved = movement(textIn(repair.previous_state, 'state'), textIn(repair.new_state, 'state'))
+  const [rowFrom, rowTo] = [textIn(repair.previous_state, 'row'), textIn(repair.new_state, 'row')]
+  const rowMoved = rowFrom && rowTo && rowFrom !== rowTo ? `, its row ${rowFrom} → ${rowTo}` : ''
   const choice = textIn(repair.plan, 'choice')
   const { title } =
     findings.find((each) => each.finding_id === repair.finding_id) ??
@@ -24,7 +26,7 @@ export function repairEntries(
     details: string[],
   ): TimelineEntry => ({ ...entry(what, at, text(kind), details), plain_text: text(`“${title}”`) })
   const text = (name: string): string =>
-    `${repair.actor} repaired ${name}${choice === null ? '' : ` by ${choice}`}${moved}`
+    `${repair.actor} repaired ${name}${choice === null ? '' : ` by ${choice}`}${moved}${rowMoved}`
   const applied = step('repaired', repair.applied_at, text, [
     `because ${repair.reason}`,
     `repair ${repair.repair_id} of problem ${repair.finding_id}${decision === null ? '' : `, decision ${decision}`}`,

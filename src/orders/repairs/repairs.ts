@@ -6,6 +6,7 @@ import { standingOf } from '../../recovery/repair/findings/make-draft.ts'
 import { plannedDraft } from '../../recovery/repair/findings/planned-draft.ts'
 import type { FeatureRepairs } from '../../recovery/repair/findings/ports.ts'
 import { inspectNow, inspectOrders, stillHolds } from '../rules/rows/compare-with-ledger.ts'
+import { ordersWorkflowName } from '../rules/options/options.ts'
 import { factOf } from '../rules/options/payment-records.ts'
 import { isPending, requestsOf } from '../rules/requests/facts.ts'
 import { replayDeadPayments } from './dead-payments.ts'
@@ -35,6 +36,11 @@ export const orderRepairs = (orders: ResolvedOrders): FeatureRepairs => ({
         return plannedDraft(installationId, { ...input, ...chosen, standing, isRestore: false })
       },
     }
+  },
+  async outsideState(tx, { workflow, before: { id } }) {
+    if (workflow.name !== ordersWorkflowName) return null
+    const row = (await orders.rows.read(tx, [id])).get(id)
+    return row === undefined ? null : { row: row.state }
   },
   async afterWrite(context, tx, finding, choice) {
     if (choice === 'restore') await requireRestored({ ...context, orders }, tx, finding)

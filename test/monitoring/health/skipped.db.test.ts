@@ -62,7 +62,7 @@ it('asks once about a declined price, within 15 minutes, until its sales are ser
   await site.expectOver()
   expect(await site.rows('select from shop.delivered')).toHaveLength(3)
   expect((await site.cli('status', '--verbose')).stdout).toMatch(
-    /^Everyone who paid before .+ UTC is served[^]+30 days: 57.00 USD\n[^]+pending/,
+    /^Everyone who paid before .+ UTC is served[^]+30 days, before refunds: 57.00 USD\n[^]+pending/,
   )
 })
 

@@ -77,9 +77,10 @@ describe('go', () => {
   it('is not said before the destination has refused, although a kill tested the same promise', () => {
     const report = reported([...plan, 'destination/refuse'], plan)
     expect(report.no_go).toBe('not enough time: no database case tested P6')
-    expect(drillText(report, false, new Proxy({}, { get: () => String }) as never)).toMatch(
-      /^P6 +unproven/m,
-    )
+    const text = (isVerbose) => drillText(report, isVerbose, new Proxy({}, { get: () => String }))
+    expect(text(true)).toMatch(/^P6 +unproven/m)
+    expect(text(false)).toMatch(/^unproven/m)
+    expect(text(false)).not.toMatch(/\b[A-Z]\d/)
   })
 
   it('is not said of what was interrupted', () => {

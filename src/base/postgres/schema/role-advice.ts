@@ -35,12 +35,12 @@ export async function adviseRoles(db: Database): Promise<string[]> {
   if (row.superuser || row.owns || row.reads_bodies) {
     const how = row.superuser ? 'is a superuser' : row.owns ? 'owns the tables' : 'may read them'
     advice.push(
-      `guarantee P9 (restricted payloads) is not enforced: login ${row.login} ${how}, so it can read payloads without an audit entry; "hookledger migrate --roles" creates separate roles`,
+      `the restriction of payloads is not enforced: login ${row.login} ${how}, so it can read payloads without an audit entry; "hookledger migrate --roles" creates separate roles`,
     )
   }
   if (row.others !== null) {
     advice.push(
-      `guarantee P9 (restricted payloads) is not enforced for ${row.others}: they can read the payload tables, perhaps through default privileges; revoke that access`,
+      `the restriction of payloads is not enforced for ${row.others}: they can read the payload tables, perhaps through default privileges; revoke that access`,
     )
   }
   if (row.verbosity !== 'terse') {

@@ -209,6 +209,6 @@ async function diagnosePersistence(db: Database): Promise<Diagnosis[]> {
 }
 
 function broken(promise: string, problem: string, remedy = ''): Diagnosis {
-  const message = `${problem}: ${promise} does not hold${remedy}`
+  const message = `${problem}${remedy}`
   return { code: 'HKL_SCHEMA_BROKEN', message, breaks: promise }
 }

@@ -62,7 +62,7 @@ function* brokenGuarantees(settings: ServerSettings): Generator<Diagnosis> {
   }
 
   const unsafe = (what: string, remedy: string): Diagnosis => {
-    const message = `${what}: an acknowledged event can be lost (P1). ${remedy}, or set acceptDurability: '<why it is safe here>'`
+    const message = `${what}: an acknowledged event can be lost. ${remedy}, or set acceptDurability: '<why it is safe here>'`
     return { code: 'HKL_DATABASE_UNSAFE', message, breaks: 'P1', acceptable: true }
   }
   // Neon commits to a quorum of WAL servers and keeps nothing durable on the local disk.
@@ -80,7 +80,7 @@ function* brokenGuarantees(settings: ServerSettings): Generator<Diagnosis> {
 
   if (settings.get('session_replication_role') === 'replica') {
     const message =
-      'session_replication_role is replica for this role: foreign keys and append-only tables are not enforced (P4, P8); reset it'
+      'session_replication_role is replica for this role: foreign keys and append-only tables are not enforced; reset it'
     yield { code: 'HKL_DATABASE_UNSAFE', message, breaks: 'P4' }
   }
 }
@@ -105,13 +105,13 @@ function* warnings(settings: ServerSettings, lockTimeoutMs: number | undefined):
 /** Only a superuser can change most of these settings, and hosted databases have none. */
 function* loggedPayloads(settings: ServerSettings): Generator<string> {
   if ((settings.get('log_parameter_max_length_on_error') ?? '0') !== '0')
-    yield 'log_parameter_max_length_on_error is not 0: the server log shows payloads when a statement fails (P9); set it to 0'
+    yield 'log_parameter_max_length_on_error is not 0: the server log shows payloads when a statement fails; set it to 0'
   const logs = ['log_min_duration_statement', 'log_min_duration_sample'].filter(
     (name) => Number(settings.get(name) ?? -1) >= 0,
   )
   if (['mod', 'all'].includes(settings.get('log_statement') ?? 'none')) logs.push('log_statement')
   if (logs.length > 0 && (settings.get('log_parameter_max_length') ?? '-1') !== '0')
-    yield `${logs.join(' and ')} makes the server log statements with their parameters, payloads among them (P9); set log_parameter_max_length to 0`
+    yield `${logs.join(' and ')} makes the server log statements with their parameters, payloads among them; set log_parameter_max_length to 0`
 }
 
 /** What holds back vacuum: small tables of ours grow with rows that are gone, and claims get slower. */

@@ -98,9 +98,11 @@ function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): str
   const isAccepted = (each: Diagnosis): boolean =>
     each.acceptable === true && report.accept_durability !== null
   const open = report.found.filter((each) => !isAccepted(each))
+  const breaks = (code: string): string =>
+    style.bad(isVerbose ? `breaks ${code}` : 'breaks a guarantee:')
   const lines = report.found.map((each) => {
     if (isAccepted(each)) return `${style.warning('accepted')} ${each.message}`
-    return `${each.breaks === undefined ? style.warning('look at') : style.bad(`breaks ${each.breaks}`)} ${each.message}`
+    return `${each.breaks === undefined ? style.warning('look at') : breaks(each.breaks)} ${each.message}`
   })
   const destinations = [
     ...report.destinations,
@@ -108,7 +110,7 @@ function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): str
     ...report.orders,
     ...report.connect,
   ].map((line) => `${style.warning('look at')} ${line}`)
-  const fence = report.fence.map((line) => `${style.bad('breaks P1')} ${line}`)
+  const fence = report.fence.map((line) => `${breaks('P1')} ${line}`)
   const passed =
     report.causes.length > 0
       ? style.warning(

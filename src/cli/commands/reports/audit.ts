@@ -2,7 +2,7 @@
 import type { CommandDef } from 'citty'
 import { promiseNames } from '../../../library/calls/audit-check.ts'
 import { auditFor, type AuditReport, type AuditResult } from '../../../operator/audit/audit.ts'
-import { option } from '../../args.ts'
+import { flag, option } from '../../args.ts'
 import { usageError } from '../../command.ts'
 import type { Style } from '../../format/output.ts'
 import { databaseCommand } from '../../project.ts'
@@ -21,6 +21,7 @@ export const auditCommand: CommandDef = databaseCommand(
       'Verify the hashes of this many stored bodies and requests (default: 1000)',
       'N',
     ),
+    verbose: flag('Also show the number that each guarantee has in the manual'),
   },
   async ({ args, out, db, parts }) => {
     const bodies = args.bodies === undefined ? undefined : Number(args.bodies)
@@ -32,21 +33,21 @@ export const auditCommand: CommandDef = databaseCommand(
     )
     const warnings = (await findCauses(db, parts.config)).unchecked.map(({ text }) => text)
     out.result({ ...report, not_covered: [ownTables], never_run: warnings }, (safe, style) =>
-      [auditText(safe, style), ...neverRunText(safe.never_run, style)].join('\n'),
+      [auditText(safe, args.verbose === true, style), ...neverRunText(safe.never_run, style)].join('\n'),
     )
     return report.holds ? 0 : 3
   },
 )
 
 /** The report for a person: a line a promise, and every violation. */
-export function auditText(report: AuditReport, style: Style): string {
+export function auditText(report: AuditReport, isVerbose: boolean, style: Style): string {
   const lines = Object.entries(promiseNames).flatMap(([promise, title]) => {
     const checks = report.checks.filter((each) => each.promise === promise)
     const broken = checks.filter((each) => !each.holds)
     const time = duration(checks.reduce((sum, each) => sum + each.duration_ms, 0))
     const verdict = broken.length === 0 ? style.good('holds ') : style.bad('BROKEN')
     return [
-      `${promise} ${verdict} ${title} ${style.faint(`(${plural(checks.length, 'check')}, ${time})`)}`,
+      `${isVerbose ? `${promise} ` : ''}${verdict} ${title} ${style.faint(`(${plural(checks.length, 'check')}, ${time})`)}`,
       ...broken.flatMap((each) => brokenLines(each, style)),
       ...checks.flatMap((each) => (each.known === 0 ? [] : [knownLine(each, style)])),
       ...checks

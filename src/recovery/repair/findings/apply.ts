@@ -27,7 +27,7 @@ import { makeDraft } from './make-draft.ts'
 import type { RepairPlan } from './plan.ts'
 import type { Answers, RepairChoice, RepairContext } from './ports.ts'
 import { outcomeOf, type RepairDecision } from './repair-decision.ts'
-import { recordedRepair, recordRepair, type RecordedRepair } from './record.ts'
+import { recordedRepair, recordRepair, startRepair, type RecordedRepair } from './record.ts'
 import { columnsOf } from '../../../base/postgres/columns.ts'
 
 /** The result of the transaction. */
@@ -78,14 +78,27 @@ export async function applyInTransaction(
   if (eventKey === null) throw changed(plan, ['an event of this id is stored already'])
   const decision = { finding, draft, decisionId, eventKey, by }
   const outcome = outcomeOf(context, decision)
-  await recordRepair(s, tx, decision)
+  const before = await outsideState(context, tx, decision)
+  await startRepair(s, tx, decision)
   await reach('P3')
   await write(context, tx, decision, outcome)
   for (const each of context.features) await each.afterWrite?.(context, tx, finding, plan.choice)
+  await recordRepair(s, tx, decision, { before, after: await outsideState(context, tx, decision) })
   await reach('P4')
   const repair = await recordedRepair(s, tx, plan.id)
   if (repair === null) throw changed(plan, ['the row of the repair is gone'])
   return { kind: 'applied', repair, outcome }
+}
+
+async function outsideState(
+  { features }: RepairContext,
+  tx: Executor,
+  { draft: { change } }: RepairDecision,
+): Promise<object> {
+  const state = {}
+  if (change !== null)
+    for (const each of features) Object.assign(state, await each.outsideState?.(tx, change))
+  return state
 }
 
 /** Settings of the transaction, sent together with BEGIN. */

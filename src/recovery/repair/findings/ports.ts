@@ -19,7 +19,7 @@ import type {
 import type { Registry } from '../../../engine/workflow/define/registry.ts'
 import type { Workflow } from '../../../engine/workflow/workflow.ts'
 import type { Environment } from '../../../base/core/environment.ts'
-import type { RepairDraft } from './draft.ts'
+import type { OrderChange, RepairDraft } from './draft.ts'
 import type { FindingRow, SourceRow } from './finding.ts'
 
 /** A configured source and its API. */
@@ -135,6 +135,8 @@ export interface FeatureRepairs {
     finding: FindingRow,
     workflow: Workflow | null,
   ): RepairLimits | null
+  /** What a repair's record keeps beside the order's state. It is read before the writes, and again after the hooks. */
+  outsideState?(tx: Executor, change: OrderChange): Promise<object | null>
   /** Runs in the repair's transaction, after its writes and hooks. An error rolls the repair back. */
   afterWrite?(
     context: RepairContext,

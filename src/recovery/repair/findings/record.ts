@@ -55,33 +55,47 @@ export async function recordedRepair(
   }
 }
 
-/** Writes the repair, its audit entry and the finding's state. The caller has locked the finding. */
+/** Writes the audit entry and the finding's state. The caller has locked the finding. */
+export async function startRepair(
+  schema: string,
+  tx: Executor,
+  { draft: { plan }, by, decisionId }: RepairDecision,
+): Promise<void> {
+  const order = plan.order?.id ?? null
+  await tx.query({
+    text: `with act as (
+        ${insertActions(schema)}
+        values ('repair apply', 'finding:' || $1::uuid::text, $2, $3, $4::text::jsonb))
+      ${startRepairSql(schema)} where finding_id = $1::uuid`,
+    values: [
+      plan.findingId,
+      storable(by.reason),
+      by.actor,
+      storable(toJson({ repair: plan.id, choice: plan.choice, order, decision: decisionId })),
+    ],
+  })
+}
+
+/** Writes the repair. Call it after the hooks, because only then is the new state of the app's row known. */
 export async function recordRepair(
   schema: string,
   tx: Executor,
   { draft: { plan, change }, by, decisionId }: RepairDecision,
+  outside: Readonly<Record<'before' | 'after', object>>,
 ): Promise<void> {
-  const order = plan.order?.id ?? null
-  const reason = storable(by.reason)
   await tx.query({
-    text: `with repair as (
-        insert into ${schema}repairs (repair_id, finding_id, plan, reason, actor, order_id, previous_state, new_state, decision_id)
-        values ($1::uuid, $2::uuid, $3::text::jsonb, $4, $5, $6, $7::text::jsonb, $8::text::jsonb, $9::bigint)),
-      act as (
-        ${insertActions(schema)}
-        values ('repair apply', 'finding:' || $2::text, $4, $5, $10::text::jsonb))
-      ${startRepairSql(schema)} where finding_id = $2::uuid`,
+    text: `insert into ${schema}repairs (repair_id, finding_id, plan, reason, actor, order_id, previous_state, new_state, decision_id)
+      values ($1::uuid, $2::uuid, $3::text::jsonb, $4, $5, $6, $7::text::jsonb, $8::text::jsonb, $9::bigint)`,
     values: [
       plan.id,
       plan.findingId,
       storable(toJson(plan)),
-      reason,
+      storable(by.reason),
       by.actor,
-      order,
-      storable(toJson(stateOf(change?.before))),
-      storable(toJson(stateOf(change?.after))),
+      plan.order?.id ?? null,
+      storable(toJson({ ...stateOf(change?.before), ...outside.before })),
+      storable(toJson({ ...stateOf(change?.after), ...outside.after })),
       decisionId.toString(),
-      storable(toJson({ repair: plan.id, choice: plan.choice, order, decision: decisionId })),
     ],
   })
 }

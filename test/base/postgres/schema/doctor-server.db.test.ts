@@ -28,7 +28,7 @@ describe('a server that does not flush', () => {
     await withServer({ fsync: 'off', full_page_writes: 'off' }, async (db) => {
       const unsafe = (name: string) => ({
         code: 'HKL_DATABASE_UNSAFE',
-        message: `${name} is off: an acknowledged event can be lost (P1). Turn it on, or set acceptDurability: '<why it is safe here>'`,
+        message: `${name} is off: an acknowledged event can be lost. Turn it on, or set acceptDurability: '<why it is safe here>'`,
         breaks: 'P1',
         acceptable: true,
       })

@@ -392,7 +392,7 @@ describe('a start', () => {
       await expect(requireHealthy(fresh, { acceptDurability: 'a battery' })).rejects.toMatchObject({
         code: 'HKL_SCHEMA_BROKEN',
         message: expect.stringContaining(
-          'inbox_events_identity_key on inbox_events is invalid and enforces nothing: P1 does not hold',
+          'inbox_events_identity_key on inbox_events is invalid and enforces nothing',
         ),
       })
       const hookledger = createHookledger({ ...shopOptions, database: empty.pool() })
