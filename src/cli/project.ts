@@ -61,7 +61,7 @@ export async function openAnyProject(
   void environment.schema // said before the configuration is loaded, with the variable's name
   if (dev !== null) {
     environment.provide({ DATABASE_URL: dev.databaseUrl })
-    provideSimulated(environment, dev.providerUrl, dev.emailUrl)
+    provideSimulated(world, dev.providerUrl, dev.emailUrl)
   }
   const loaded = await loadAnyConfig(file, cwd)
   if ('inline' in loaded) return loaded

@@ -14,6 +14,7 @@ import {
   developmentKey,
   hmacVariables,
   provideEmails,
+  keyVariables,
   provideSimulated,
   watchingLine,
   writeDevEnv,
@@ -107,7 +108,7 @@ export class DevSession {
     const opened = await openMail(environment, this.#closing)
     const mail = opened.double === null ? opened : { ...opened, url: emailUrl }
     report({ kind: 'simulating', providerUrl: provider.ownUrl, emailUrl: opened.url })
-    provideSimulated(environment, provider.url, mail.url)
+    provideSimulated(this.#world, provider.url, mail.url)
     // The app's code may never finish loading.
     const project = await Promise.race([openAnyProject(this.#world, file), this.#stopped])
     if (Array.isArray(project)) return
@@ -142,7 +143,8 @@ export class DevSession {
     const envFile = writeDevEnv(environment.dataDir, {
       DATABASE_URL: environment.databaseUrl ?? '',
       STRIPE_API_BASE: provider.url,
-      STRIPE_API_KEY: developmentKey,
+      HOOKLEDGER_SIMULATED_API: provider.url,
+      ...keyVariables(this.#world.cwd, developmentKey),
       STRIPE_WEBHOOK_SECRET: provider.double.signingSecret,
       ...resend,
       ...hmacVariables(environment, project.parts.options.sources),

@@ -8,6 +8,8 @@ import {
 import { nearest } from '../../base/core/nearest.ts'
 import type { FindingKind } from '../../engine/workflow/finding-kinds.ts'
 import { invalid, requireKnown, requireKnownKeys } from '../../base/core/config-problem.ts'
+import type { StripeSource } from '../../providers/stripe/stripe.ts'
+import { environmentVariable } from './environment.ts'
 import type { EscalateOption, HookledgerOptions } from './options.ts'
 
 /**
@@ -42,6 +44,15 @@ export function resolveReconcileOptions(
     autoRepair: [...new Set(autoRepair ?? [])] as FindingKind[],
     escalation: resolveEscalation(findings?.escalate, destinations),
   }
+}
+
+/** The simulator of `dev` lists its events at once. A real provider beside it keeps the usual lag. */
+export function withSimulatedLag(options: HookledgerOptions): HookledgerOptions {
+  const base = environmentVariable('HOOKLEDGER_SIMULATED_API')
+  if (base === undefined || options.reconcile === false) return options
+  const listed = Object.values(options.sources).filter(({ records }) => records !== undefined)
+  const isSimulated = listed.every((each) => (each as Partial<StripeSource>).api?.base === base)
+  return isSimulated ? { ...options, reconcile: { lagMs: 0, ...options.reconcile } } : options
 }
 
 function resolveEscalation(

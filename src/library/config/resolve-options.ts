@@ -29,7 +29,7 @@ import { statedEnvironment } from './schema-environment.ts'
 import { besideOrders } from './orders-beside-billing.ts'
 import { resolveOrders, withOrderRecords } from './orders.ts'
 import { providerDefaults, resolveGatherOptions } from './gather-options.ts'
-import { resolveReconcileOptions } from './reconcile-options.ts'
+import { resolveReconcileOptions, withSimulatedLag } from './reconcile-options.ts'
 import { resolveNotifications } from './notification-options.ts'
 import { handlersWorkflow } from '../../engine/workflow/define/handler-fetches.ts'
 import type { FenceOptions, FindingOptions, HookledgerOptions, ResolvedConfig } from './options.ts'
@@ -86,7 +86,7 @@ export function resolveOptions(
   const sources = resolveSources(given, environment)
   const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
   const schema = schemaPrefix(schemaName)
-  const orders = resolveOrders(given, sources, schema, database)
+  const orders = resolveOrders(withSimulatedLag(given), sources, schema, database)
   const { options, billing } = withBilling(given, besideOrders(sources, orders, database), {
     schema,
     database,
@@ -107,7 +107,7 @@ export function resolveOptions(
   checkSimpleOptions(options)
   const gather = resolveGatherOptions(options.gather, providerDefaults(sources, billing !== null))
   const reconciling = resolveReconcileOptions(
-    options,
+    withSimulatedLag(options),
     destinations.keys(),
     workflows.length > 0 && handlers.length === 0 && workflows.every(isBuiltIn),
   )

@@ -112,9 +112,7 @@ const shopRoute = ({
 const orders = (
   name: string,
   destination: string,
-): string => `  // The simulated Stripe lists its events at once, so a lost webhook can be recovered without a delay.
-  reconcile: apiBase ? { lagMs: 0 } : {},
-  destinations: {
+): string => `  destinations: {
 ${destination}
   },
   // Give each payment metadata: hookledger.orders.tag(id).

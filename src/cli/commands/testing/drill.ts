@@ -20,6 +20,7 @@ import { readSetup } from './drill-setup.ts'
 import { findConfigFile, loadConfig } from '../../config-file.ts'
 import { worldVariable } from './drill-child.ts'
 import { replayCommand } from './drill-replay.ts'
+import { keyVariables } from '../../dev/dev-file.ts'
 import { drillText } from '../../format/drill-text.ts'
 import type { ExitCode } from '../../exit-codes.ts'
 import { reportFile, writeReport } from '../../report-files.ts'
@@ -70,7 +71,7 @@ export const drillCommand: CommandDef = command(
     const runSetup = args.setup === undefined ? undefined : readSetup(world.cwd, args.setup)
     const junit = reportFile('junit', args.junit, world.cwd)
     const html = reportFile('html', args.html, world.cwd)
-    shield()
+    shield(world.cwd)
     const loaded = await loadConfig(file, world.cwd)
     const drill = drillConfigOf(loaded.drill)
     const { config, options } = partsOf(loaded.hookledger)
@@ -175,13 +176,13 @@ function wholeNumber(text: string): number {
 const apiKey = 'sk_test_drill_only_0123456789'
 
 /** Nothing that the configuration makes in this process may lead anywhere: only children connect, to the drill's own. */
-export function shield(): void {
+export function shield(cwd: string): void {
   process.env['DATABASE_URL'] = 'postgresql://127.0.0.1:1/drill'
   process.env[worldVariable] = '{}'
   process.env['STRIPE_WEBHOOK_SECRET'] ||= 'whsec_drill_only_0123456789abcdef'
   process.env['DOWNLOAD_SECRET'] ||= 'drill_only_0123456789'
   // where the configuration reads a key, the provider's records are drilled: those of the drill's provider
-  process.env['STRIPE_API_KEY'] = apiKey
+  Object.assign(process.env, keyVariables(cwd, apiKey))
 }
 
 function childEnvironment(world: CommandWorld, drilled: DrillWorld): NodeJS.ProcessEnv {

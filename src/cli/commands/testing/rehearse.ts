@@ -96,7 +96,7 @@ async function play(input: Input, sandbox: Sandbox | undefined): Promise<ExitCod
 }
 
 async function load({ args, world }: Input, sandbox: Sandbox | undefined): Promise<RehearsalInput> {
-  shield()
+  shield(world.cwd)
   // The fence belongs to the app's own database.
   delete process.env['HOOKLEDGER_FENCE_FILE']
   if (args['built-in']) return { catalogue: 'built-in', orders: {}, sandbox }
