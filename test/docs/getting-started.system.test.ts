@@ -16,7 +16,7 @@ const patiently = { timeout: 120_000, interval: 100 }
 
 /** A block, or an instruction in a sentence. */
 const step =
-  /(?:^<!-- file: (?<file>\S+) -->\n)?^```(?<language>\w+)\n(?<body>[^]*?)^```$|Open `(?<url>http\S+)`|Open \*\*(?<link>.+?)\*\*|click \*\*(?<button>.+?)\*\*|Open the `(?<store>store)` address|at the end of `(?<within>\w+)`|(?<stop>stop the app)|(?<restart>start the app again)/gm
+  /(?:^<!-- file: (?<file>\S+) -->\n)?^```(?<language>\w+)\n(?<body>[^]*?)^```$|Open `(?<url>http\S+)`|Open \*\*(?<link>.+?)\*\*|click \*\*(?<button>.+?)\*\*|Open the `(?<store>store)` address|(?:at the end|in place of the first line) of `(?<within>\w+)`|(?<stop>stop the app)|(?<restart>start the app again)/gm
 
 async function freePort() {
   const server = createServer().listen(0, '127.0.0.1')
@@ -108,7 +108,7 @@ class Reader {
     rmSync(manifest, { force: true })
   }
 
-  /** Adds code at the end of a function of the configuration, and waits for dev to load it. */
+  /** Adds code at the end of a function of the configuration, or replaces the start of `rows`, and waits for dev to load it. */
   async add(name, code) {
     const file = join(this.cwd, 'hookledger.config.ts')
     const body = new RegExp(`^( *)(?:export )?async (?:function )?${name}\\([^]*?(?=^\\1\\})`, 'm')
@@ -116,7 +116,9 @@ class Reader {
     const before = reloads()
     writeFileSync(
       file,
-      readFileSync(file, 'utf8').replace(body, (old) => old + code),
+      name === 'rows'
+        ? readFileSync(file, 'utf8').replace(/^ *rows: .*\n/m, () => code)
+        : readFileSync(file, 'utf8').replace(body, (old) => old + code),
     )
     await expect.poll(reloads, patiently).toBe(before + 1)
   }
@@ -203,4 +205,22 @@ it('builds a shop that ships each order once', async () => {
   const row =
     'select status, active from public.orders join public.access on order_id = id where id = 5'
   expect(await column(row)).toEqual(['pending', true])
+
+  // Order 1 was paid before the access existed, and is not even being watched.
+  await reader.type('npx hookledger reconcile')
+  expect(
+    await column(
+      `select 1 from hookledger.check_rotations where name = 'granted-rows' and after_order <> '[]'`,
+    ),
+  ).toEqual([])
+
+  await reader.stop('dev')
+  const file = join(cwd, 'hookledger.config.ts')
+  writeFileSync(
+    file,
+    readFileSync(file, 'utf8').replace(/await db.query\(\s+`update public.access[^]*?\],\s+\)/, ''),
+  )
+  const drill = reader.spawn('npx hookledger drill --crash-points')
+  expect((await drill.ended)[0], drill.output).toBe(3)
+  expect(drill.output).toContain('its access is still granted')
 }, 900_000)

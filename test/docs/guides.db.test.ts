@@ -230,19 +230,28 @@ describe('docs/guides/checkout.md', () => {
 describe('README.md', () => {
   it('sells and refunds on the table of init --orders, and spends the credits of a plan', async () => {
     const [example] = blocks(page('README.md'))
-    const pasted = configFile({}, false, 'orders').replace(/^import [^]*?^\}\)$/m, () => example.text)
+    const pasted = configFile({}, false, 'orders').replace(
+      /^import [^]*?^\}\)$/m,
+      () => example.text,
+    )
     const { simulated, files, hookledger } = await withStripe('README.md', pasted)
     const { charge, setup, drill } = await files.load('hookledger.config.ts')
     await oncePool(database.url, (pool) => setup(pool).then(() => drill.order(pool)))
     const events = []
     simulated.double.onEvent((event) => events.push(event))
-    const session = { amount: 4900, currency: 'eur', paymentIntentMetadata: hookledger.orders.tag(1) }
+    const session = {
+      amount: 4900,
+      currency: 'eur',
+      paymentIntentMetadata: hookledger.orders.tag(1),
+    }
     await simulated.pay(simulated.double.createSession(session).id)
     for (const event of events)
       await hookledger.ingest(stripeDelivery(event, { secret: simulated.double.signingSecret }))
     await hookledger.runOnce({ budgetMs: 60_000, checks: false })
     expect(await rowsOf('select status from public.orders')).toEqual([{ status: 'paid' }])
-    simulated.double.refund({ charge: events.find(({ type }) => type === 'charge.succeeded').data.object.id })
+    simulated.double.refund({
+      charge: events.find(({ type }) => type === 'charge.succeeded').data.object.id,
+    })
     await simulated.settle()
     expect(await rowsOf('select status from public.orders')).toEqual([{ status: 'refunded' }])
     await hookledger.reconcile()

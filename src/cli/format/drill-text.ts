@@ -18,8 +18,8 @@ export function drillText(report: DrillReport, isVerbose: boolean, style: Style)
     ...crashPointLines(report, isVerbose),
     '',
     // After an early stop, no guarantee has a case, which the lines above already say.
-    ...(report.stopped_early && !isVerbose ? [] : shown).map((each) =>
-      `${isVerbose ? each.id.padEnd(4) : ''}${promiseLine(each, faults, style)}`,
+    ...(report.stopped_early && !isVerbose ? [] : shown).map(
+      (each) => `${isVerbose ? each.id.padEnd(4) : ''}${promiseLine(each, faults, style)}`,
     ),
     no !== null && !report.stopped_early && `${style.warning('not a release decision')}: ${no}`,
     ...report.not_covered.map((what) => `not covered: ${what}`),
@@ -48,7 +48,10 @@ function faultLines(fault: FaultReport, isVerbose: boolean, style: Style): strin
   ]
 }
 
-function crashPointLines({ stopped_early: hasStopped, crash_points: points }: DrillReport, isVerbose: boolean): string[] {
+function crashPointLines(
+  { stopped_early: hasStopped, crash_points: points }: DrillReport,
+  isVerbose: boolean,
+): string[] {
   const line = (name: string, title: string, result: string): string =>
     `  ${result.padEnd(7)} ${title}${isVerbose ? ` (${name.replace('/-', '')})` : ''}`
   if (hasStopped)

@@ -2,7 +2,12 @@
 
 /** A variable's value; an empty one counts as unset. */
 export function environmentVariable(
-  name: 'DATABASE_URL' | 'HOOKLEDGER_SCHEMA' | 'HOOKLEDGER_FENCE_FILE' | 'HOOKLEDGER_ENVIRONMENT' | 'HOOKLEDGER_SIMULATED_API',
+  name:
+    | 'DATABASE_URL'
+    | 'HOOKLEDGER_SCHEMA'
+    | 'HOOKLEDGER_FENCE_FILE'
+    | 'HOOKLEDGER_ENVIRONMENT'
+    | 'HOOKLEDGER_SIMULATED_API',
 ): string | undefined {
   const value = process.env[name]
   return value === undefined || value === '' ? undefined : value

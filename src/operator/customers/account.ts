@@ -108,7 +108,9 @@ export async function readAccount(
     history: entries.map(({ order, product: _product, cause, ...entry }) => ({
       ...entry,
       // Credits that were taken back by hand are stored as a spend.
-      ...(entry.kind === 'spend' && cause === 'manual' && entry.reason !== null && { kind: 'revoke' }),
+      ...(entry.kind === 'spend' &&
+        cause === 'manual' &&
+        entry.reason !== null && { kind: 'revoke' }),
       amount: String(entry.amount),
       order_id: order,
       sale: sales.get(order ?? '') ?? null,

@@ -15,6 +15,7 @@ import { discrepancy } from '../../recovery/reconciliation/findings/discrepancy.
 import { openFindings } from '../../recovery/reconciliation/findings/read.ts'
 import type { SourceRun } from '../../recovery/reconciliation/schedule/source-run.ts'
 import { checkRequests } from './check-requests.ts'
+import { GrantedRows } from './granted-rows.ts'
 import { MarkedRows } from './marked-rows.ts'
 import { WaitingOrders } from './waiting-orders.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
@@ -31,6 +32,7 @@ interface RowCheck {
   readonly run: SourceRun
   readonly waiting: WaitingOrders
   readonly marked: MarkedRows | undefined
+  readonly granted: GrantedRows
   readonly visited: Set<string>
 }
 
@@ -41,9 +43,14 @@ export async function checkAppRows(deps: OrdersCheckSetup, check: CheckRun): Pro
   if (!run.isRoutine) await storedValues.doubtsAfter.save(db, '0')
   const waiting = new WaitingOrders(deps, check)
   const marked = orders.options.acceptPaidRows ? new MarkedRows(db, run) : undefined
-  const rows: RowCheck = { deps, run, waiting, marked, visited: new Set() }
+  const granted = new GrantedRows(deps, run)
+  const rows: RowCheck = { deps, run, waiting, marked, granted, visited: new Set() }
   const selections = [
-    listed([...(await waiting.load()), ...((await marked?.load()) ?? [])]),
+    listed([
+      ...(await waiting.load()),
+      ...((await marked?.load()) ?? []),
+      ...(await granted.load()),
+    ]),
     decided(rows),
     inRotation(db, run.isRoutine, storedValues.rotation('app-rows'), (tx, after, limit) =>
       orders.rows.idsAfter(tx, after, limit),
@@ -59,7 +66,7 @@ export async function checkAppRows(deps: OrdersCheckSetup, check: CheckRun): Pro
 }
 
 async function judge(check: RowCheck, ids: readonly string[]): Promise<CheckResult> {
-  const { deps, run, waiting, marked, visited } = check
+  const { deps, run, waiting, marked, granted, visited } = check
   const fresh = ids.filter((id) => !visited.has(id))
   if (fresh.length === 0) return {}
   const inspected = await inspectAndTrack(check, fresh)
@@ -74,6 +81,9 @@ async function judge(check: RowCheck, ids: readonly string[]): Promise<CheckResu
       discrepancy(draft, { orderId: id, sourceId: waiting.sourceFor(order) }),
     )
   })
+  const sourceOf = (id: string): number =>
+    waiting.sourceFor(inspected.find((each) => each.id === id)?.order)
+  found.push(...(await granted.judge(fresh, sourceOf)))
   const asking = inspected.flatMap(({ id, facts }) => (facts.last('request') ? id : []))
   await checkRequests(deps, run, asking)
   for (const id of fresh) visited.add(id)
@@ -95,7 +105,7 @@ async function* decided({ deps: { db }, run }: RowCheck): AsyncGenerator<Batch> 
 /** Closes the findings whose cause has ended. */
 async function closeFindings(check: RowCheck): Promise<void> {
   const { db, findings } = check.deps
-  for await (const page of openFindings(db, inspectedKinds)) {
+  for await (const page of openFindings(db, [...inspectedKinds, 'access_differs'])) {
     const ids = page.flatMap(({ orderId }) => orderId ?? [])
     const inspected = await inspectAndTrack(check, ids)
     const resolved = page.flatMap(({ id, kind, orderId }) => {
@@ -104,6 +114,7 @@ async function closeFindings(check: RowCheck): Promise<void> {
         ? { id, because: 'the row and the payments agree' }
         : []
     })
+    resolved.push(...(await check.granted.resolved(page)))
     check.run.count(await findings.write({ resolved }))
   }
 }

@@ -29,6 +29,7 @@ export type FindingKind =
   | 'request_overdue'
   | 'refund_excess'
   | 'row_differs'
+  | 'access_differs'
   | 'approval_uncaptured'
   | 'reversal_unreturned'
   | 'credit_unreturned'
@@ -77,6 +78,15 @@ export const orderFindingKinds: KindTable<FindingKind> = {
         ? 'Mark the row as paid, and the next reconciliation runs changed. Or plan a repair and choose restore, which has changed write the row.'
         : `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
     repairs: { plain: null, others: ['restore', 'refund', 'keep'] },
+  },
+  access_differs: {
+    ...contradiction('high'),
+    meaning:
+      'The column that `orders.columns.granted` names shows access without a paid order, or none for a paid one.',
+    cause: 'The access in your app and the payments disagree: {reason}.',
+    plainCause: 'The access in your app does not match the order’s payments.',
+    advice:
+      'Correct this buyer’s access in your app, and have a developer check that fulfill grants it and changed ends it. If it is right, as for a gift or expired access, have orders.rows return null in the column that columns.granted names. The next reconciliation then closes this.',
   },
   approval_uncaptured: {
     ...lag('medium'),

@@ -1,5 +1,6 @@
 /** The checks of the app's own orders. They read only the tables, and share nothing with the rules. */
 import type { ResolvedOrders } from '../../library/config/orders.ts'
+import { accessDifferencesSql } from '../checks/access-differences.ts'
 import { lostOperations, requestSumsSql } from '../checks/request-sums.ts'
 import { ordersWorkflowName as workflow } from '../rules/options/options.ts'
 import { bucketMask, idHashSql } from '../rules/rows/app-rows.ts'
@@ -29,6 +30,23 @@ const awaitsCapture = (s: string): string =>
           where order_id = o.order_id and effect_type = 'attempt'
         union all select payment_id, amount from ${s}ledger_payments where order_id = o.order_id) p
       group by payment_id) p), false)`
+
+function accessChecks({ rows }: ResolvedOrders): AuditCheck[] {
+  if (rows.grantedSql === undefined) return []
+  const recently = `now() - interval '15 minutes'`
+  return [
+    {
+      promise: 'P4',
+      name: 'access_differs_unreported',
+      holds: 'the access in your table agrees with the payments or is reported as a problem',
+      // `$1` names the column that says when a row was made, if there is one.
+      sql: (s) => `select 'order:' || id as key, reason as detail
+        from (${accessDifferencesSql(s, rows, `((to_jsonb(r) ->> $1::text)::timestamptz > ${recently}) is not true`)}) v
+        where not is_reported and (decided_at > ${recently}) is not true`,
+      values: async (_limits, _schema, tx) => [(await rows.shape(tx)).notBefore ?? null],
+    },
+  ]
+}
 
 /** Empty without the `orders` option. */
 export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
@@ -109,5 +127,6 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
             where h.bucket = ${idHashSql} & ${bucketMask} and ${idHashSql} = any (h.hashes)))
           and ${unreported(s, 'r.id::text collate "C"', `'row_differs', 'payment_held'`)}`,
     },
+    ...accessChecks(orders),
   ]
 }

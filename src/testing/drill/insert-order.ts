@@ -14,6 +14,8 @@ import { payCheckout } from './world/paid-checkout.ts'
 export interface InsertedOrder {
   readonly id: string
   readonly query: string
+  /** The column of `columns.granted`. */
+  readonly granted?: string | undefined
   /** Its payments at Stripe, as they are when they succeed. */
   readonly objects: readonly Fields[]
   /** Puts its metadata and amounts into events. */
@@ -76,7 +78,7 @@ export async function insertOrder(
     )
     objects.push(...(paid?.objects ?? []))
   }
-  return { id, query, objects, fill }
+  return { id, query, granted: options.columns?.granted, objects, fill }
 }
 
 function filler({ total, currency, account }: Fields, metadata: object): InsertedOrder['fill'] {

@@ -29,8 +29,11 @@ export function notCovered(config: ResolvedConfig, histories: readonly PlayedHis
   const named = Object.entries(parts).flatMap(([what, names]) =>
     names.length === 0 ? [] : `${what} (${[...new Set(names)].join(', ')})`,
   )
-  return [...named, ownTables]
+  const checksAccess = config.orders?.options.columns?.granted !== undefined
+  return [...named, checksAccess ? otherTables : ownTables]
 }
 
 const ownTables =
   'your own tables, apart from orders.rows: the drill compares them with a run without faults, but cannot see whether they are right, such as whether a refund ends access'
+const otherTables =
+  'your own tables, apart from orders.rows and the access that it returns: the drill compares them with a run without faults, but cannot see whether they are right'

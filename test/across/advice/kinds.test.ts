@@ -10,7 +10,7 @@ const words = (text) => text.trim().split(/\s+/)
 const kindsWithoutSteps = words(`
   foreign_account transition_refused over_refunded amount_differs name_of_other_order workflow_differs two_claims
   order_differs unknown_status event_stuck source_silent event_missing effect_without_event request_overdue
-  approval_uncaptured catalogues_compete`)
+  approval_uncaptured access_differs catalogues_compete`)
 
 /** Causes whose advice concerns the host or the provider's dashboard, or is that of a finding. `test/monitoring/health` has them. */
 const causesWithoutSteps = words(`

@@ -109,10 +109,7 @@ const shopRoute = ({
       contract: { idempotency: 'key', retentionMs: 365 * 86_400_000, maxAttempts: 100 },
     }),`
 
-const orders = (
-  name: string,
-  destination: string,
-): string => `  destinations: {
+const orders = (name: string, destination: string): string => `  destinations: {
 ${destination}
   },
   // Give each payment metadata: hookledger.orders.tag(id).

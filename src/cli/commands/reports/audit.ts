@@ -10,8 +10,10 @@ import { duration, plural } from '../../format/table.ts'
 import { findCauses } from '../../../monitoring/health/diagnose.ts'
 import { neverRunText } from '../../format/diagnosis-text.ts'
 
-const ownTables =
-  'your own tables, apart from orders.rows: audit cannot see the access or goods that your hooks and handlers record there'
+const ownTables = ({ checks }: AuditReport): string =>
+  checks.some(({ check }) => check === 'access_differs_unreported')
+    ? 'your own tables, apart from orders.rows and the access that it returns'
+    : 'your own tables, apart from orders.rows: audit cannot see the access or goods that your hooks and handlers record there'
 
 /** The command. */
 export const auditCommand: CommandDef = databaseCommand(
@@ -32,8 +34,13 @@ export const auditCommand: CommandDef = databaseCommand(
       out.progress(`audit: ${plural(++done, 'check')} run so far`),
     )
     const warnings = (await findCauses(db, parts.config)).unchecked.map(({ text }) => text)
-    out.result({ ...report, not_covered: [ownTables], never_run: warnings }, (safe, style) =>
-      [auditText(safe, args.verbose === true, style), ...neverRunText(safe.never_run, style)].join('\n'),
+    out.result(
+      { ...report, not_covered: [ownTables(report)], never_run: warnings },
+      (safe, style) =>
+        [
+          auditText(safe, args.verbose === true, style),
+          ...neverRunText(safe.never_run, style),
+        ].join('\n'),
     )
     return report.holds ? 0 : 3
   },
@@ -58,7 +65,7 @@ export function auditText(report: AuditReport, isVerbose: boolean, style: Style)
   const broken = report.checks.filter((each) => !each.holds).length
   return [
     ...lines,
-    `not covered: ${ownTables}`,
+    `not covered: ${ownTables(report)}`,
     report.holds
       ? style.good("every guarantee holds in Hookledger's tables")
       : style.bad(`${plural(broken, 'check')} failed`),

@@ -55,7 +55,9 @@ export const drillCommand: CommandDef = command(
     ),
     junit: option('Write a JUnit report', 'FILE'),
     html: option('Write a self-contained HTML report', 'FILE'),
-    verbose: flag('Also show each guarantee, the names of cases, the recovery times and every case that was left out'),
+    verbose: flag(
+      'Also show each guarantee, the names of cases, the recovery times and every case that was left out',
+    ),
   },
   async ({ args, list, out, world }) => {
     const budgetMs = args.budget === undefined ? null : milliseconds(args.budget)

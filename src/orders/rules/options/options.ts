@@ -220,6 +220,18 @@ export interface OrdersOptions {
          * `held`, and a row that stays `paid` then opens `row_differs`.
          */
         readonly notBefore?: string | false | undefined
+        /**
+         * A boolean: whether the buyer has the access that this order sells. Reconciliation, `audit` and the drills
+         * compare it with the payments, and never write it. Return null where your app has no opinion, as for
+         * expired or gifted access.
+         *
+         * Access without a paid order, or a paid order without access, opens `access_differs` once it has
+         * lasted for about a quarter of an hour. `audit` spares only the rows that were created or decided
+         * in that time. Neither judges a delivery by hand, a row that is `external` or was paid before the
+         * first start, or an order that is `processing`, `partly_paid`, `held` or `disputed`. They also wait
+         * for a failing hook, an unsent call or a pending refund, and while the row's own state differs.
+         */
+        readonly granted?: string | undefined
       }
     | undefined
   /**

@@ -81,6 +81,8 @@ export class AppRows {
   readonly from: string
   /** Whether an order that a sale created has a derived row in place of a missing one. */
   readonly derives: boolean
+  /** The column of `columns.granted`. Only checks read it, so an error in it cannot stop a sale. */
+  readonly grantedSql: string | undefined
   readonly #schema: string
   readonly #columns: NonNullable<OrdersOptions['columns']>
   readonly #payersSql: string | undefined
@@ -99,6 +101,7 @@ export class AppRows {
     this.from = `(${rows.trim().replace(/;$/, '')}\n) r`
     this.#schema = schema
     this.#columns = columns
+    this.grantedSql = columns.granted && named(columns.granted)
   }
 
   /** False until the query's columns are known, and after it has failed, as when the app has altered its table. */
@@ -124,7 +127,7 @@ export class AppRows {
   /** @throws HookledgerError HKL_CONFIG_INVALID if the query lacks a column */
   async shape(sql: Sql): Promise<Shape> {
     if (this.#shape !== undefined && this.#isReadable) return this.#shape
-    const { number, description, link } = this.#columns
+    const { number, description, link, granted } = this.#columns
     const notBefore = this.#columns.notBefore || undefined
     const nulls = `from (select) one left join ${this.from} on false`
     const [row = {}] = await sql.query({ text: `select r.* ${nulls}` })
@@ -138,6 +141,7 @@ export class AppRows {
       description,
       link,
       notBefore,
+      granted,
     ].filter((column) => column !== undefined && !(column in row))
     if (missing.length > 0)
       throw new HookledgerError(
@@ -149,14 +153,19 @@ export class AppRows {
     const time = isImplied ? 'created_at' : notBefore
     const typeOf = (column: string | undefined): string =>
       `format_type(pg_typeof(${named(column)}), -1)`
-    const [types] = await sql.query<{ id: string; number: string; time: string }>({
-      text: `select ${typeOf('id')} as id, ${typeOf(number)} as number, ${typeOf(time)} as time ${nulls}`,
+    const [types] = await sql.query<Record<'id' | 'number' | 'time' | 'granted', string>>({
+      text: `select ${typeOf('id')} as id, ${typeOf(number)} as number, ${typeOf(time)} as time, ${typeOf(granted)} as granted ${nulls}`,
     })
     const hasZone = types?.time === 'timestamp with time zone'
     if (notBefore !== undefined && !hasZone)
       throw new HookledgerError(
         'HKL_CONFIG_INVALID',
         `orders.columns.notBefore must be a timestamptz, but "${notBefore}" is a ${types?.time}: convert it in orders.rows, as with "at time zone 'UTC'"`,
+      )
+    if (granted !== undefined && types?.granted !== 'boolean')
+      throw new HookledgerError(
+        'HKL_CONFIG_INVALID',
+        `orders.columns.granted must be a boolean, but "${granted}" is a ${types?.granted}: return a comparison in orders.rows`,
       )
     const wide = (type = 'text'): string => widerTypes[type] ?? type
     this.#isReadable = true
@@ -185,10 +194,19 @@ export class AppRows {
     return this.hasTable && (idTests[this.#shape?.idType ?? '']?.(id) ?? true)
   }
 
+  /** A condition that selects the rows with these ids, and the value of its parameter `$1`. */
+  async among(
+    sql: Sql,
+    ids: readonly string[],
+  ): Promise<{ condition: string; values: (readonly string[])[] }> {
+    const { idType } = await this.shape(sql)
+    return { condition: `r.id = any ($1::${idType}[])`, values: [await this.#usable(sql, ids)] }
+  }
+
   async select(sql: Sql, given: readonly string[]): Promise<Selection> {
-    const { idType, columns, notBefore } = await this.shape(sql)
-    const values = [await this.#usable(sql, given)]
-    const from = `from ${this.from} where r.id = any ($1::${idType}[])`
+    const { columns, notBefore } = await this.shape(sql)
+    const { condition, values } = await this.among(sql, given)
+    const from = `from ${this.from} where ${condition}`
     const optional = (column: string): string => (columns.includes(column) ? `r.${column}` : 'null')
     const { number, description, link } = this.#columns
     return {

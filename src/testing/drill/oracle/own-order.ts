@@ -9,6 +9,18 @@ export interface ExpectedOrder {
   readonly isFulfilled?: boolean
 }
 
+/** In the other states, the app may grant access or not. */
+const settledStates = ['unpaid', 'paid', 'refunded', 'lost']
+
+interface JudgedRow {
+  readonly id: string
+  readonly query: string
+  readonly granted?: string | undefined
+}
+
+const rowSql = (query: string): string =>
+  `from (${query.trim().replace(/;$/, '')}\n) r where r.id::text = $1`
+
 /** The row as the app's `rows` query returns it. */
 export async function readRow(
   db: Asked,
@@ -17,7 +29,7 @@ export async function readRow(
   hasAccount = false,
 ): Promise<Record<string, unknown> | undefined> {
   const { rows } = await db.query(
-    `select r.total::text, r.currency::text, r.state::text${hasAccount ? ', r.account::text' : ''} from (${query.trim().replace(/;$/, '')}\n) r where r.id::text = $1`,
+    `select r.total::text, r.currency::text, r.state::text${hasAccount ? ', r.account::text' : ''} ${rowSql(query)}`,
     [id],
   )
   return rows[0]
@@ -42,7 +54,7 @@ export function withoutOrderId(end: End, id: string): End {
 export async function judgeOrder(
   db: Asked,
   schema: string,
-  { id, query }: { readonly id: string; readonly query: string },
+  { id, query, granted }: JudgedRow,
   { states, isFulfilled }: ExpectedOrder,
 ): Promise<Violation[]> {
   const h = `"${schema.replaceAll('"', '""')}"`
@@ -70,7 +82,20 @@ export async function judgeOrder(
   // Reconciliation also accepts a row that was archived or is settled elsewhere.
   const row = await readRow(db, query, id)
   if (row === undefined || row['state'] === 'external') return []
-  if ((row['state'] === 'paid') === (state === 'paid')) return []
+  if ((row['state'] === 'paid') === (state === 'paid')) {
+    if (granted === undefined || !settledStates.includes(state)) return []
+    const column = `r."${granted.replaceAll('"', '""')}"`
+    const [access] = (await db.query(`select ${column} as granted ${rowSql(query)}`, [id])).rows
+    if (access?.['granted'] !== (state !== 'paid')) return []
+    if (state === 'paid')
+      return found('access_differs', 'but its access is not granted: grant it in orders.fulfill')
+    return fulfilled
+      ? found(
+          'refund_ignored',
+          `but its access is still granted: end it in orders.changed when order.state is '${state}'`,
+        )
+      : found('unpaid_granted', 'but its access is granted: grant it in orders.fulfill only')
+  }
   if (state === 'paid')
     return found(
       'row_differs',

@@ -124,7 +124,9 @@ describe('migrate', () => {
 
   it('says which promise rests on good will where one login does everything', async () => {
     const { advice } = await migrate(open(), { environment: 'test' })
-    expect(advice).toEqual([expect.stringMatching(/^the restriction of payloads .* superuser.*migrate --roles/)])
+    expect(advice).toEqual([
+      expect.stringMatching(/^the restriction of payloads .* superuser.*migrate --roles/),
+    ])
     await database.pool().query('grant select on hookledger.payloads_default to public')
     expect((await migrate(open(), { environment: 'test' })).advice).toContainEqual(
       expect.stringContaining('is not enforced for public'),
