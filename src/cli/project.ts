@@ -17,7 +17,8 @@ import {
   type LoadedConfig,
   type LoadedInline,
 } from './config-file.ts'
-import { findOwnDev, provideEmails, provideSimulated, type DevFile } from './dev/dev-file.ts'
+import { findOwnDev, provideEmails, type DevFile } from './dev/dev-file.ts'
+import { provideSimulated } from './dev/simulated-variables.ts'
 import { command, type CommandInput, type CommandWorld } from './command.ts'
 import type { Ending } from './exit-codes.ts'
 

@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { writeFileDurably } from '../../testing/postgres/durable-file.ts'
 import { isRunning, readProcess } from '../../testing/postgres/process-table.ts'
 import type { Source } from '../../providers/shared/source/provider.ts'
-import { variableNamesOf } from '../commands/init/init-project.ts'
 import type { Environment } from '../environment.ts'
 
 /** What the file says. `databaseUrl` is the owner's and holds a password. */
@@ -39,28 +38,6 @@ export const developmentKey = 'sk_test_development_only'
 
 /** What the shop of `init --checkout` derives its links from, if DOWNLOAD_SECRET is not set. */
 const developmentDownloadSecret = 'development_only_0123456789'
-
-/** A Stripe key under Hookledger's name, and under the project's own if its `.env` files have another. */
-export function keyVariables(cwd: string, key: string): Record<string, string> {
-  const { STRIPE_API_KEY: own = 'STRIPE_API_KEY' } = variableNamesOf(cwd)
-  return { STRIPE_API_KEY: key, [own]: key }
-}
-
-/** Points a configuration that is loaded from now on at the simulated services of `dev`. */
-export function provideSimulated(
-  { environment, cwd }: { readonly environment: Environment; readonly cwd: string },
-  providerUrl: string,
-  emailUrl: string,
-): void {
-  environment.provide({
-    STRIPE_API_BASE: providerUrl,
-    HOOKLEDGER_SIMULATED_API: providerUrl,
-    ...keyVariables(cwd, developmentKey),
-    STRIPE_WEBHOOK_SECRET: developmentSecret,
-    HMAC_WEBHOOK_SECRET: developmentSecret,
-    SHOP_EMAIL_URL: emailUrl,
-  })
-}
 
 /** Points the Resend clients that are created from now on at `dev`, and returns the variables that a shop needs. */
 export function provideEmails(

@@ -14,12 +14,11 @@ import {
   developmentKey,
   hmacVariables,
   provideEmails,
-  keyVariables,
-  provideSimulated,
   watchingLine,
   writeDevEnv,
   writeDevFile,
 } from './dev-file.ts'
+import { keyVariables, provideSimulated } from './simulated-variables.ts'
 import { inlineText, serveInline } from './inline.ts'
 import type { LoadedInline } from '../config-file.ts'
 import { needsEngine } from '../../library/inline/options.ts'

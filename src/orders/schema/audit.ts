@@ -31,6 +31,12 @@ const awaitsCapture = (s: string): string =>
         union all select payment_id, amount from ${s}ledger_payments where order_id = o.order_id) p
       group by payment_id) p), false)`
 
+const awaitsRefund = (s: string): string =>
+  `r.state::text = 'closed' and exists (select from ${s}fulfillment_effects x
+    join ${s}ledger_decisions d on d.decision_id = x.decision_id
+    where x.order_id = o.order_id and (x.effect_type = 'pendingRefund' or x.effect_type = 'request' and x.data ->> 'kind' = 'refund')
+      and d.decided_at > now() - interval '14 days')`
+
 function accessChecks({ rows }: ResolvedOrders): AuditCheck[] {
   if (rows.grantedSql === undefined) return []
   const recently = `now() - interval '15 minutes'`
@@ -116,10 +122,7 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
         from ${orders.rows.from} left join ${s}orders o on o.order_id = r.id::text collate "C"
         where exists (select from ${s}earlier_paid_rows where bucket = -1) and coalesce(o.workflow, '${workflow}') = '${workflow}'
           and r.state::text <> 'external' and o.state is distinct from 'disputed'
-          and not (r.state::text = 'closed' and exists (select from ${s}fulfillment_effects x
-            join ${s}ledger_decisions d on d.decision_id = x.decision_id
-            where x.order_id = o.order_id and (x.effect_type = 'pendingRefund' or x.effect_type = 'request' and x.data ->> 'kind' = 'refund')
-              and d.decided_at > now() - interval '14 days'))
+          and not (${awaitsRefund(s)})
           and (r.state::text = 'paid') <> (o.state is not distinct from 'paid')
           and not (o.state = 'paid' and ${hasEffect(s, 'fulfillment', `x.data ? 'byHand'`)})
           and not (${awaitsBalance(s)}) and not (${awaitsOperations(s)}) and not (${awaitsCapture(s)})
