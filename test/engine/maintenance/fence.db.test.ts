@@ -561,7 +561,7 @@ describe('what is said of a database that went back', () => {
       perhaps: [expect.stringContaining('the database was promoted or restored')],
     })
     const { found } = await diagnoseCauses(bench.db, partsOf(bench.hookledger).config)
-    expect(found.map(({ code }) => code)).not.toContain('database_went_back')
+    expect(found.find(({ code }) => code === 'database_went_back')?.severity).toBe('warn')
     expect(await lostNow()).toBe(0)
   })
 

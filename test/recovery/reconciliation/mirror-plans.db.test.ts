@@ -72,6 +72,8 @@ async function fill(): Promise<void> {
     `insert into orders (order_id, workflow, source_id, provider_account, state, subject) select 'o' || n, 'plans', 1, 'acct_1', 'late', 'org:o' || n from generate_series(1, ${many}) n`,
     `insert into ledger_decisions (event_key, order_id, workflow, kind, final, from_state, to_state, entitles, reason, evidence, actor, decided_at)
        select event_key, 'o' || event_key, 'plans', 'moved', true, 'unseen', 'late', false, 'late', '{}', 'test', now() - interval '2 days' from inbox_events`,
+    `insert into fulfillment_effects (order_id, effect_type, decision_id, recorded_at)
+       select order_id, 'remind', decision_id, decided_at from ledger_decisions`,
     `insert into evidence (order_id, source_id, kind, object_id, number, workflow, event_key, is_found, requested_at, fetched_at, body_sha256, body_bytes, body)
        select 'o' || n, 1, 'plan', 'p' || n, 1, 'plans', n, true, now() - interval '2 days', now() - interval '2 days', sha256(${body}), length(${body}), ${body}
        from generate_series(1, ${many}) n`,

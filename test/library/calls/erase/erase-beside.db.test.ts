@@ -7,11 +7,11 @@ const open = useStore()
 const by = { reason: 'account deleted', actor: 'test' }
 const tag = (subject) => ({ metadata: { hookledger: `app:${subject}` } })
 
-/** The search reads this table, which a sale does not need. So its lock stands for a long history. */
-async function whileSearchesWait(store, work) {
+/** The search reads `table`, which `work` does not need. So its lock stands for a long history. */
+async function whileSearchesWait(store, table, work) {
   const blocker = await store.bench.pool.connect()
   try {
-    await blocker.query('begin; lock table operator_acts')
+    await blocker.query(`begin; lock table ${table}`)
     return await work()
   } finally {
     await blocker.query('commit')
@@ -28,7 +28,7 @@ test('many erasures at once take one connection, and each is done', async () => 
     store.column(
       `select 1 from pg_stat_activity where datname = current_database() and wait_event = 'relation'`,
     )
-  const erasures = await whileSearchesWait(store, async () => {
+  const erasures = await whileSearchesWait(store, 'erasure_requests', async () => {
     const started = subjects.map((subject) => store.hookledger.erase({ subject, ...by }))
     await expect.poll(searches).not.toEqual([])
     store.buy('pack', tag('user:other'))
@@ -55,7 +55,7 @@ test('`wait: false` makes the same refusals without a search, and a worker erase
       ({ status }) => status,
       ({ code }) => code,
     )
-  await whileSearchesWait(store, async () => {
+  await whileSearchesWait(store, 'operator_acts', async () => {
     expect(await erase('user:subscriber')).toBe('HKL_BILLING_SUBSCRIBED')
     expect(await erase('user:guest')).toBe('HKL_ERASE_INVALID')
     expect(await erase('user:buyer', 'no')).toBe('HKL_ERASE_INVALID')

@@ -161,12 +161,12 @@ describe('hookledger.erase', () => {
     const { store } = await withBuyer()
     // The search reads this table, which a sale does not need. So this lock stands for a long history.
     const blocker = await store.bench.pool.connect()
-    await blocker.query('begin; lock table operator_acts')
+    await blocker.query('begin; lock table erasure_requests')
     const erasing = store.hookledger.erase({ subject, ...by }).catch(({ code }) => code)
     await expect
       .poll(() =>
         store.column(
-          "select 1 from pg_locks join pg_stat_activity using (pid) where datname = current_database() and not granted and relation = 'operator_acts'::regclass",
+          "select 1 from pg_locks join pg_stat_activity using (pid) where datname = current_database() and not granted and relation = 'erasure_requests'::regclass",
         ),
       )
       .toEqual([1])
