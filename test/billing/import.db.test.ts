@@ -34,11 +34,12 @@ test('a sale recorded in shadow mode gets access afterwards', async () => {
   const billing = { products: { bundle: { ...products.bundle, credits: undefined } } }
   const store = await open({ billing, shadow: ['billing-stripe-sale'] })
   const sale = store.buy('bundle')
-  expect(await store.settled()).toEqual({})
+  const access = () => store.deliver().then(() => store.hookledger.entitlements('ada'))
+  expect(await access()).toEqual([])
   await store.deploy({ billing })
   await endShadow(store.bench.db, store.parts.config, 'billing-stripe-sale', apply, {})
   store.stripe.refund({ ...sale, amount: 100 })
-  expect(await store.settled()).toEqual({ seats: 2 })
+  expect(await access()).toMatchObject([{ entitlement: 'seats', quantity: 2 }])
 })
 
 test('an earlier subscriber is not welcomed again at a renewal before the import', async () => {
