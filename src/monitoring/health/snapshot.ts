@@ -2,6 +2,7 @@
 import { baseProvider, traitsOf } from '../../base/core/provider-traits.ts'
 import type { ResolvedConfig } from '../../library/config/options.ts'
 import type { Database } from '../../base/postgres/executor.ts'
+import { setConfig } from '../../base/postgres/keyed-plans.ts'
 import { disputeSignals, type DisputeSignals } from './signals/disputes.ts'
 import { fetchSignals, type FetchSignals } from './signals/fetches.ts'
 import { findingSignals, type FindingSignals } from './signals/findings.ts'
@@ -75,6 +76,8 @@ export async function readSnapshot<Name extends SignalName>(
         select * from json_to_recordset($1::json) as c(name text, provider text, account text, own text, "hasRecords" boolean, "takesMoney" boolean) limit ${all.length})
       select to_json(signals)::text as snapshot from (select ${ms('clock_timestamp()')} as now, ${columns.join(',\n')}) signals`,
     values: [JSON.stringify(sources)],
+    // An app's own pool may have JIT on, and the unserved sales look costly enough for it.
+    before: [setConfig({ jit: 'off' })],
   })
   return JSON.parse(String(row?.snapshot)) as Snapshot<Name>
 }
