@@ -3,16 +3,20 @@
 -- A subscription replaces an older one of its plan at another source, once that has an end, or for as long as the new
 -- one has paid for no period. Of quantities that add up, only the larger of the two then counts. The rule is no
 -- function, because every role that reads the view would need the right to call it.
+--
+-- The planner charges every row for the rule, although few need it, and would compile a read of 60 rows with JIT. Taking
+-- the first of a million copies divides that estimate, and computes the rule once. `k` keeps it out of the startup cost,
+-- which a limit does not divide.
 create or replace view /* schema */current_entitlements as
 select
   g.subject, g.entitlement,
   case when r.combine is distinct from 'sum' then g.largest
-    when cardinality(g.subscriptions) > 1 then (g.total - (
+    when cardinality(g.subscriptions) > 1 then (g.total - (select replaced from (select (
       with held as materialized (
         select o.order_id, o.subject, o.opened_at, h.quantity, h.valid_until, o.source_id, d.memo ? 'isUnreadable' as is_unreadable,
           array(select jsonb_array_elements_text(coalesce(d.memo -> 'plans', '[]') || jsonb_path_query_array(d.memo, '$.items[*].product'))) as plans
         from (select order_id, quantity, valid_until from /* schema */entitlements
-          where order_id = any (g.subscriptions) and entitlement = g.entitlement and active offset 0) h
+          where order_id = any (k.subscriptions) and entitlement = g.entitlement and active offset 0) h
         cross join lateral (select order_id, subject, opened_at, source_id from /* schema */orders where order_id = h.order_id offset 0) o
         cross join lateral (select evidence -> 'memo' as memo from /* schema */ledger_decisions
           where order_id = h.order_id and evidence ? 'memo' order by decision_id + 0 desc limit 1) d),
@@ -28,7 +32,8 @@ select
             and split_part(p.order_id, ':', 1) || ':subscription:' || (f.data ->> 'subscription') = newer.order_id))
       select least(coalesce(sum(quantity) filter (where order_id in (select older from pairs)), 0),
         coalesce(sum(quantity) filter (where order_id in (select newer from pairs)), 0))
-      from held))::bigint
+      from held) as replaced, generate_series(1, 1000000)
+      from (select g.subscriptions offset 0) k) copies limit 1))::bigint
     else g.total::bigint end as quantity,
   g.valid_until
 from (
