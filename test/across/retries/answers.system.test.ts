@@ -81,7 +81,8 @@ it('stops all events of a sale of which 0.12.0 has settled one', async () => {
   const shop = await open('inTransaction')
   await shop.failSale()
   await shop.pool.query(`select copy_event(event_key, ':copy') from inbox_dead`)
-  await shop.wait(15 * minute)
+  // With the longest random delays, ten attempts take this many calls of the cron route.
+  await shop.wait(17 * minute)
   expect(await shop.column('select count(*)::integer from inbox_dead')).toEqual([2])
   expect(await settleOne(shop, 'last')).toMatchObject({ code: 0 })
   await expectNeverServed(shop)
