@@ -5,7 +5,7 @@
  */
 import { HookledgerError } from '../../../base/core/errors.ts'
 import type { ActReason } from '../../../base/core/recorded-text.ts'
-import { isSettledEventSql } from '../../../base/core/finding-states.ts'
+import { isSettledEventSql, isSettledSql, reopenSql } from '../../../base/core/finding-states.ts'
 import { overruledSql } from '../../../engine/inbox/event-failures.ts'
 import { insertActions } from '../../../engine/ledger/operator-actions.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
@@ -99,9 +99,11 @@ export async function replayKeys(
     const kept = locked.filter((row) => row.has_body).map((row) => row.event_key)
     if (kept.length > 0) await moveToReady(db, tx, from, kept, by)
     // The operator overrules a refund that has stopped a handler. They may not know of one that has not stopped it yet.
+    // They also take back a settlement, which would otherwise hide another failure and stop its retries.
     if (kept.length > 0 && withSettled)
       await tx.query({
-        text: `update ${s}event_failures set retry_until = ${overruledSql}, is_returned = false where event_key = any ($1::bigint[]) and is_returned`,
+        text: `with reopened as (${reopenSql(s)} where event_key = any ($1::bigint[]) and kind = 'dead_event' and ${isSettledSql('f')})
+          update ${s}event_failures set retry_until = ${overruledSql}, is_returned = false where event_key = any ($1::bigint[]) and is_returned`,
         values: [kept],
       })
     return {
