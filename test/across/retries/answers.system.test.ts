@@ -3,7 +3,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { until } from '../../support/until.ts'
 import { loadRelease } from '../lives/owner/release.ts'
-import { hour, minute, useShop } from './shop.ts'
+import { hour, minute, tenAttemptsMs, useShop } from './shop.ts'
 
 const open = useShop()
 const releases = {}
@@ -81,8 +81,7 @@ it('stops all events of a sale of which 0.12.0 has settled one', async () => {
   const shop = await open('inTransaction')
   await shop.failSale()
   await shop.pool.query(`select copy_event(event_key, ':copy') from inbox_dead`)
-  // With the longest random delays, ten attempts take this many calls of the cron route.
-  await shop.wait(17 * minute)
+  await shop.wait(tenAttemptsMs)
   expect(await shop.column('select count(*)::integer from inbox_dead')).toEqual([2])
   expect(await settleOne(shop, 'last')).toMatchObject({ code: 0 })
   await expectNeverServed(shop)

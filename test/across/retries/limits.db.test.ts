@@ -7,7 +7,7 @@ import { adoptDeadBatches } from '../../../src/engine/worker/upkeep/crashed-batc
 import { partsOf } from '../../../src/hookledger.ts'
 import { provokes } from '../../support/provokes.ts'
 import { until } from '../../support/until.ts'
-import { day, hour, minute, useShop } from './shop.ts'
+import { day, hour, minute, tenAttemptsMs, useShop } from './shop.ts'
 
 provokes("used the application's pool")
 const open = useShop()
@@ -73,7 +73,7 @@ it("retries an object's events in their order", async () => {
   await shop.break()
   for (const [index, type] of changes.entries()) {
     await shop.deliver([eventOf(type, index, 'one')])
-    await shop.wait(15 * minute)
+    await shop.wait(tenAttemptsMs)
   }
   await shop.wait(day, 6 * hour)
   await shop.repair()
@@ -85,7 +85,7 @@ it('stops an update once a later event about its object has succeeded', async ()
   const shop = await open('handler', mirror)
   await shop.break()
   await shop.deliver([eventOf(changes[1], 1, 'one'), eventOf(changes[1], 2, 'two')])
-  await shop.wait(15 * minute)
+  await shop.wait(tenAttemptsMs)
   await shop.repair()
   await shop.deliver([eventOf(changes[2], 3, 'one')])
   await shop.wait(hour, 5 * minute)
@@ -108,7 +108,7 @@ it.each([
     ],
   })
   await shop.deliver([eventOf('customer.created', 'first')])
-  await shop.wait(15 * minute)
+  await shop.wait(tenAttemptsMs)
   // Failing 100,000 times would take minutes, so the others are copies of that event's rows.
   await shop.pool
     .query(`select copy_event(event_key, '_' || n) from inbox_dead, generate_series(2, 10000) n;

@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { adoptDeadBatches } from '../../../src/engine/worker/upkeep/crashed-batches.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { loadRelease } from '../lives/owner/release.ts'
-import { hour, minute, useShop } from './shop.ts'
+import { hour, tenAttemptsMs, useShop } from './shop.ts'
 
 const open = useShop()
 let release
@@ -45,7 +45,7 @@ async function inOwnWorkflow() {
   const shop = await open('handler', { handlers: [], workflows: [workflow] })
   const sale = shop.buy()
   await shop.deliver()
-  await shop.wait(15 * minute)
+  await shop.wait(tenAttemptsMs)
   return { shop, ...sale, repair: () => void (isBroken = false) }
 }
 

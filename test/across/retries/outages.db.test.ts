@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest'
 import { until } from '../../support/until.ts'
 import { kinds } from './config.ts'
-import { day, hour, minute, useShop } from './shop.ts'
+import { day, hour, minute, tenAttemptsMs, useShop } from './shop.ts'
 
 const open = useShop()
 const outages = [
@@ -22,7 +22,7 @@ describe.each(kinds)('%s', (kind) => {
     const shop = await open(kind)
     await shop.failSale()
     const records = await shop.column(recordsSql)
-    await shop.wait(ms - 15 * minute, ms / 8)
+    await shop.wait(ms - tenAttemptsMs, ms / 8)
     expect(await shop.column(recordsSql)).toEqual(records)
 
     await shop.repair()
@@ -68,7 +68,7 @@ describe.each(kinds)('%s', (kind) => {
 it.each(kinds)('%s heals after three days', async (kind) => {
   const shop = await open(kind)
   await shop.failSale()
-  await shop.wait(3 * day - 15 * minute, day)
+  await shop.wait(3 * day - tenAttemptsMs, day)
   await shop.repair()
   await shop.wait(healingMs(kind), healingMs(kind) / 5)
   expect(await shop.served()).toEqual(['paid'])

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { replayEvent, replayKeys } from '../../../src/recovery/repair/replay/replay.ts'
 import { kinds, shopOptions } from './config.ts'
-import { hour, minute, useShop } from './shop.ts'
+import { hour, minute, tenAttemptsMs, useShop } from './shop.ts'
 
 const open = useShop()
 const returns = {
@@ -87,7 +87,7 @@ describe.each(['handler', 'fulfill', 'inTransaction'])('%s', (kind) => {
     shop.buy()
     shop.stripe.refund({ paymentIntent })
     await shop.deliver()
-    await shop.wait(15 * minute)
+    await shop.wait(tenAttemptsMs)
     await shop.repair()
     await shop.wait(hour, 10 * minute)
     expect(await deliveries(shop)).toBe(1)

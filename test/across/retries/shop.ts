@@ -16,6 +16,9 @@ import { shopOptions, signingSecret } from './config.ts'
 
 export const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
 
+/** With the longest random delays, ten attempts take this long on a host whose cron route is called each minute. */
+export const tenAttemptsMs = 17 * minute
+
 /** It replaces `Date`, so a file that uses it needs the tag `isolated`. */
 export function useShop() {
   let database, pool, setTime
@@ -114,7 +117,7 @@ class Shop {
     await this.break()
     const sale = this.buy()
     await this.deliver()
-    await this.wait(15 * minute)
+    await this.wait(tenAttemptsMs)
     expect(await this.problems()).toEqual([expect.stringMatching(/^dead_event|operation_dead$/)])
     return sale
   }
