@@ -71,6 +71,28 @@ describe('a failed renewal', () => {
     expect(await seen(shop)).toEqual([[], 0])
   })
 
+  test('keeps it if only one of its items was refunded', async () => {
+    const shop = await open({ from: 'stripe' })
+    const { api } = shop.old
+    const priceOf = (key) => api.all('price').find((each) => each.lookup_key === key).id
+    const { id, latest_invoice: invoice } = api.createSubscription({
+      customer: api.createCustomer().id,
+      price: priceOf('1002'),
+      more: [{ price: priceOf('1003') }],
+      metadata: shop.billing.tag(subject),
+    })
+    await shop.deliver()
+    const line = api.find('invoice', invoice).lines.data[1].id
+    api.createCreditNote({ invoice, line, refund: 1000 })
+    setCard(shop.old, 'declines')
+    await shop.pass(32 * day)
+    const seats = await shop.seats()
+    expect(seats).toBeGreaterThan(0)
+    shop.old.cancel(id)
+    await shop.deliver()
+    expect(await shop.seats()).toBe(seats)
+  })
+
   test('loses it to a later chargeback, and gives access once it is paid', async () => {
     const shop = await subscribed('stripe')
     setCard(shop.old, 'declines')
@@ -193,6 +215,45 @@ describe('the free days of a move', () => {
     shop.next.pay(id)
     await shop.deliver()
     expect(await shop.seats()).toBe(0)
+  })
+
+  describe('beside a duplicate that was refunded', () => {
+    /** Ada pays a second checkout `days` after the first, and moves once the owner has undone it. */
+    async function movedAfterDuplicate(days) {
+      const shop = await open({ from: 'paddle', to: 'stripe' })
+      const successUrl = 'https://shop.example/thanks'
+      const asked = { subject, product: 'pro', price: '1004', successUrl }
+      const { id } = await shop.billing.checkout(asked)
+      await shop.start({ interval: 'year', days })
+      const second = shop.old.pay(id)
+      await shop.deliver()
+      expect(second.subscription).not.toBe(shop.first.subscription)
+      shop.old.refund(second.sale, 1000)
+      shop.old.end(second.subscription)
+      await shop.cancelOld()
+      await shop.checkout()
+      return shop
+    }
+
+    test('stay, because the first payment is kept', async () => {
+      const shop = await movedAfterDuplicate(1)
+      const { subscriptions } = await shop.billing.overview(subject)
+      expect(subscriptions[0].state).toBe('trialing')
+      shop.old.end(shop.first.subscription)
+      expect(await seen(shop)).toEqual([[], 1])
+      setCard(shop.next, 'declines')
+      await shop.passEnd(2)
+      expect(await shop.billing.account(subject)).toMatchObject({
+        status: 'past_due',
+        entitlements: { seats: 1 },
+      })
+    })
+
+    test('end with the first payment', async () => {
+      const shop = await movedAfterDuplicate(10)
+      await chargeBack(shop)
+      expect(await seen(shop)).toEqual([[kind], 0])
+    })
   })
 
   test('stay after a partial refund, and return if the rest fails', async () => {

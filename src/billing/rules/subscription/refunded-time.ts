@@ -71,9 +71,11 @@ function refundedPeriod(
   const elsewhere = all.filter((each) => each.source !== billed.source)
   // After a move, the former source's payment also covers this subscription, even if that one has ended.
   const former = elsewhere.filter((each) => all.indexOf(each) < all.indexOf(billed))
-  const formerEnds = new Map(
-    former.map((each) => [each, Math.min(paidByOthersMs([each], period), unrefundedEndMs(each))]),
-  )
+  const keptEndMs = (each: PaidSubscription): number =>
+    Math.min(paidByOthersMs([each], period), unrefundedEndMs(each))
+  const formerEnds = new Map(former.map((each) => [each, keptEndMs(each)]))
+  // If this sale was a duplicate, a mover's time rests on the other payment at its source.
+  const siblings = all.filter((each) => each !== billed && each.source === billed.source)
   // A refund of the time that another source was paid for leaves the rest covered.
   const overlapMs = elsewhere
     .map((each) => paidAtBothMs(billed, period, each, formerEnds.get(each)))
@@ -81,14 +83,16 @@ function refundedPeriod(
   const units = keptUnits(billed.sales)
   const others = all.filter((each) => each !== billed && each.state !== 'ended')
   return runningOn(all, billed, period).map((subscription) => {
+    const isOwn = subscription === billed
     const share = keptShareOf(sale, subscription, billed)
     const shareEndMs = share && period.startMs + (period.endMs - period.startMs) * share + overlapMs
-    const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...formerEnds.values())
+    const otherEnds = [...formerEnds.values(), ...(isOwn ? [] : siblings.map(keptEndMs))]
+    const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...otherEnds)
     // Some of the seats or items are paid until `keptMs`, and all of them until `wholeMs`.
     const keptMs = Math.max(paidUntilMs(units), coveredMs)
     const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(billed, period, subscription))
     const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
-    const [isOwn, isPartlyPaid] = [subscription === billed, keptMs > wholeMs]
+    const isPartlyPaid = keptMs > wholeMs
     // Where billing ends the access by itself, a problem would only be open until the next fetch.
     const isUrgent = isWhollyReturned(sale) && (!isOwn || isPartlyPaid)
     return {

@@ -55,10 +55,13 @@ export function returnedAccess(followed: Followed): Pick<Memo, 'returned' | 'has
   const { input, subscription, to, at } = followed
   const found = lastReturned(followed)
   if (found === undefined) return {}
-  // A grace period is for a buyer who has been paying.
-  if (to === 'past_due') return { hasNoGrace: true }
-  const { payments = [], memo } = input.context ?? {}
   const { own, billed, gone, last } = found
+  if (to === 'past_due') {
+    // A grace period is for a buyer who has been paying, even if only for some of the last sale's lines.
+    const isPartlyKept = billed.sales.some((sale) => sale.order === last.order && !gone.has(sale))
+    return isPartlyKept ? {} : { hasNoGrace: true }
+  }
+  const { payments = [], memo } = input.context ?? {}
   const isRenewing = renews(subscription)
   const dueMs = Date.parse(subscription.periodEnd ?? subscription.endsAt ?? '') - periodSlackMs
   if (to !== (billed === own ? 'active' : 'trialing') || !((last.period?.endMs ?? 0) >= dueMs)) {
@@ -102,7 +105,10 @@ function lastReturned({ input, subscription }: Followed): Returned | undefined {
   return last && { own, billed, gone, last }
 }
 
-/** The subscription at another source whose payment gave this one its free days, until this one has bought a period. */
+/**
+ * The subscription at another source whose payment gave this one its free days, until this one has bought a period.
+ * The latest can be a refunded duplicate, so one whose period ends with the free days comes first, and of those a kept one.
+ */
 function formerOf(
   own: PaidSubscription,
   all: readonly PaidSubscription[],
@@ -110,9 +116,17 @@ function formerOf(
   if (own.memo?.hasFreeDays !== true || own.sales.some(({ period }) => period)) return undefined
   const hasBoughtPlan = ({ period }: SubscriptionSale): boolean =>
     period?.lines.some(({ plan }) => own.plans.includes(plan)) === true
-  return all
-    .slice(0, all.indexOf(own))
-    .findLast(({ source, sales }) => source !== own.source && sales.some(hasBoughtPlan))
+  const trialEndMs = Date.parse(own.memo.trialEnd ?? '')
+  const hasBoughtDays = (sale: SubscriptionSale): boolean =>
+    hasBoughtPlan(sale) && Math.abs((sale.period?.endMs ?? 0) - trialEndMs) <= periodSlackMs
+  const earlier = all.slice(0, all.indexOf(own)).filter(({ source }) => source !== own.source)
+  const latestWith = (matches: typeof hasBoughtPlan): PaidSubscription | undefined =>
+    earlier.findLast(({ sales }) => sales.some(matches))
+  return (
+    latestWith((sale) => hasBoughtDays(sale) && sale.isKept && sale.returnedShare <= 0.5) ??
+    latestWith(hasBoughtDays) ??
+    latestWith(hasBoughtPlan)
+  )
 }
 
 /**
