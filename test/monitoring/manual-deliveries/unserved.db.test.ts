@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
+import { startApi } from '../../support/console-api.ts'
 import { broken, fix, openBilling, settleAsEarlier, unserved } from './apps.ts'
 
 const { open } = useTable()
@@ -16,7 +17,10 @@ async function agreed(shop) {
   const rows = await unserved(shop)
   const ids = rows.map(({ id }) => id)
   const json = async (line) => JSON.parse((await shop.cli(`${line} --json`)).stdout)
-  const overview = (await api.get('/overview')).unserved
+  // An instance keeps its overview for a second, so a new one reads it.
+  const instance = shop.instance()
+  const overview = (await (await startApi(instance)).get('/overview')).unserved
+  await instance.stop()
   expect(overview.sale_count).toBe(rows.length)
   expect(overview.items.filter(({ cause }) => cause).length).toBe(rows.length)
   expect((await json('status')).unserved_sales).toBe(rows.length)
