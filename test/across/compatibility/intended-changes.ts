@@ -50,6 +50,8 @@ export const changedResults: RegExp[] = [
   /^GET \/api\/overview \.output\.unserved\.(count|orders|events|items\[[0-4]\]\.\S+): /,
   // A dismissal that needed a note is now refused.
   /^GET \/api\/bulk\/\S+ \.output\.notes: \[\] became undefined$/,
+  // The messages of `doctor` have no codes.
+  /^doctor \.output\[0\]\.roles\[0\]: "guarantee P9 /,
   // A problem has its advice only as `advice`.
   /\.evidence\.fix: .* became undefined$/,
   /^GET \/api\/export\/findings\.csv\S* \S+ evidence: "\{\\"fix\\":/,
