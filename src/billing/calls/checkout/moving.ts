@@ -6,7 +6,12 @@ import { refundedTimes } from '../../rules/subscription/refunded-time.ts'
 import { presentName, type Catalogue } from '../../rules/catalogue.ts'
 import type { Memo } from '../../rules/subscription/memo.ts'
 import { periodSlackMs } from '../../rules/subscription/paid-time.ts'
-import { keptUnits, paidUntilMs, readPaidSubscriptions } from '../../rules/subscription/payments.ts'
+import {
+  isMostlyKept,
+  keptUnits,
+  paidUntilMs,
+  readPaidSubscriptions,
+} from '../../rules/subscription/payments.ts'
 import type { PaidSubscription, SubscriptionSale } from '../../rules/subscription/payments.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../sellers.ts'
 
@@ -111,10 +116,10 @@ function paidEndMs(
 function salesThatCount(subscription: PaidSubscription, nowMs: number): SubscriptionSale[] {
   const times = refundedTimes([subscription], nowMs)
   return subscription.sales.map((sale) => {
-    const { order, period, returned, returnedShare } = sale
+    const { order, period, returned } = sale
     const isKept = sale.isKept && !sale.isDisputed
     const time = times.find((each) => each.sale === order)
-    if (period === undefined) return { ...sale, isKept: isKept && returnedShare <= 0.5 && !time }
+    if (period === undefined) return { ...sale, isKept: isKept && isMostlyKept(sale) && !time }
     const isCovered = !time?.isPartlyPaid && Date.parse(time?.paidUntil ?? '') >= period.endMs
     return isCovered
       ? { ...sale, isKept, cutShortAtMs: undefined }

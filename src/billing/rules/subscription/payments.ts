@@ -283,6 +283,11 @@ function bought(all: readonly PlanLine[], total: number): BoughtPeriod | undefin
   return { lines, startMs, endMs, amount: Math.min(cost, total) }
 }
 
+/** Whether the sale is kept, and at most half of its money has gone back. */
+export function isMostlyKept({ isKept, returnedShare }: SubscriptionSale): boolean {
+  return isKept && returnedShare <= 0.5
+}
+
 /** The units that the kept sales among these have paid for, after all changes. */
 export function keptUnits(sales: readonly SubscriptionSale[]): Paid<PlanLine>[] {
   // A downgrade after a refund credits money that is gone, as it does after an unpaid bill.

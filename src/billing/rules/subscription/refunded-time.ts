@@ -6,7 +6,7 @@
  */
 import { dayMs } from '../../../base/core/durations.ts'
 import { periodSlackMs } from './paid-time.ts'
-import { keptUnits, paidUntilMs } from './payments.ts'
+import { isMostlyKept, keptUnits, paidUntilMs } from './payments.ts'
 import type { BoughtPeriod, PaidSubscription, SubscriptionSale } from './payments.ts'
 
 type PeriodSale = SubscriptionSale & { readonly period: BoughtPeriod }
@@ -36,7 +36,7 @@ export function refundedTimes(given: readonly PaidSubscription[], nowMs: number)
     ...each,
     sales: each.sales.map((sale) => ({
       ...sale,
-      isKept: sale.isKept && sale.returnedShare <= 0.5 && !isCutShort(each, sale),
+      isKept: isMostlyKept(sale) && !isCutShort(each, sale),
     })),
   }))
   return all.flatMap((billed) =>

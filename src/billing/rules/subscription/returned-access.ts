@@ -18,7 +18,8 @@ import type { SubscriptionContext } from './bills.ts'
 import type { Followed } from './input.ts'
 import type { Memo } from './memo.ts'
 import { periodSlackMs } from './paid-time.ts'
-import { readPaidSubscriptions, type PaidSubscription, type SubscriptionSale } from './payments.ts'
+import { isMostlyKept, readPaidSubscriptions } from './payments.ts'
+import type { PaidSubscription, SubscriptionSale } from './payments.ts'
 import { isWhollyReturned, refundedTimes } from './refunded-time.ts'
 
 /** Adds `payments` to the context where the rule can apply. Other subscriptions cost no statement. */
@@ -123,7 +124,7 @@ function formerOf(
   const latestWith = (matches: typeof hasBoughtPlan): PaidSubscription | undefined =>
     earlier.findLast(({ sales }) => sales.some(matches))
   return (
-    latestWith((sale) => hasBoughtDays(sale) && sale.isKept && sale.returnedShare <= 0.5) ??
+    latestWith((sale) => hasBoughtDays(sale) && isMostlyKept(sale)) ??
     latestWith(hasBoughtDays) ??
     latestWith(hasBoughtPlan)
   )
