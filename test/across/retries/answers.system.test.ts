@@ -68,6 +68,20 @@ it.each(['outbox', 'afterCommit'])(
   },
 )
 
+it('reports and retries a settled handler again once it is replayed by its id', async () => {
+  const shop = await open('handler')
+  await shop.failSale()
+  expect(await settleOne(shop, 'current')).toMatchObject({ code: 0 })
+  expect(await shop.problems()).toEqual([])
+  const [event] = await shop.column(`select event_id from webhook_inbox where state = 'dead'`)
+  await command(shop, 'current', `replay ${event} --reason mistaken`)
+  await shop.wait(tenAttemptsMs)
+  expect(await shop.problems()).toEqual(['dead_event'])
+  await shop.repair()
+  await shop.wait(hour, 10 * minute)
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})
+
 it('warns of a call that is still retried in a refused answer', async () => {
   const shop = await open('afterCommit')
   await shop.break()
