@@ -166,6 +166,13 @@ module.exports = {
       from: { path: '^src/orders/' },
       to: { path: '^src/billing/' },
     },
+    {
+      name: 'package-without-demo',
+      comment: 'the demo imports the source, and is not in the package',
+      severity: 'error',
+      from: { path: '^src/' },
+      to: { path: '^demo/' },
+    },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
       name: 'no-orphans',

@@ -3,7 +3,7 @@
  * asked for. No event, no workflow and no table is read.
  */
 import type Stripe from 'stripe'
-import { expectedOutcomes } from '../src/testing/demo/simulation/expected-outcome.ts'
+import { expectedOutcomes } from '../demo/simulation/expected-outcome.ts'
 import type { StripeVerbs } from '../src/testing/simulators/stripe/verbs.ts'
 
 /** One effect of an order. */

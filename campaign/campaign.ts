@@ -5,7 +5,7 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createCommitProxy } from '../src/testing/drill/proxy/commit-proxy.ts'
-import type { SimulationResult } from '../src/testing/demo/simulation/simulation-report.ts'
+import type { SimulationResult } from '../demo/simulation/simulation-report.ts'
 import type { Violation } from '../test/support/oracle.ts'
 import { breakBillingWrites } from './billing-writes.ts'
 import { Coverage } from './coverage.ts'

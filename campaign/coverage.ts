@@ -3,7 +3,7 @@
  * happened proves nothing, and is a failure.
  */
 import type { CommitFaultMode } from '../src/testing/drill/proxy/commit-proxy.ts'
-import type { SimulationResult } from '../src/testing/demo/simulation/simulation-report.ts'
+import type { SimulationResult } from '../demo/simulation/simulation-report.ts'
 import type { Judged } from './judge.ts'
 import type { Fleet } from './fleet.ts'
 import { commitsOf } from './sales.ts'

@@ -6,9 +6,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { signStripe } from '../src/testing/simulators/sign.ts'
 import { createRandom } from '../src/testing/simulators/stripe/state/random.ts'
-import { MailDouble } from '../src/testing/demo/mail-double/mail-double.ts'
-import { seededMailFaults } from '../src/testing/demo/mail-double/mail-faults.ts'
-import { serveMailDouble } from '../src/testing/demo/mail-double/serve.ts'
+import { MailDouble } from '../src/testing/simulators/mail/mail-double.ts'
+import { seededMailFaults } from '../src/testing/simulators/mail/mail-faults.ts'
+import { serveMailDouble } from '../src/testing/simulators/mail/serve.ts'
 import { serveStripeDouble } from '../src/testing/simulators/stripe/serve.ts'
 import {
   createStripeDouble,

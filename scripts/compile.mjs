@@ -151,6 +151,6 @@ export async function compile(root, folders) {
 
 /** Brings .build/ up to date. Vitest calls it before any test. */
 export const setup = () =>
-  compile(join(import.meta.dirname, '..'), ['test', 'examples', 'campaign', 'bench'])
+  compile(join(import.meta.dirname, '..'), ['test', 'examples', 'demo', 'campaign', 'bench'])
 
 if (import.meta.main) await setup()

@@ -1,4 +1,4 @@
-/** `npm start`: `hookledger dev` on the demo shop, with the simulation; `npm start -- --no-simulate` without. */
+/** `npm start`: `hookledger dev` on the demo shop, with the simulation of `demo/`. */
 import { fileURLToPath } from 'node:url'
 
 try {
@@ -13,7 +13,9 @@ if (!process.argv.includes('--quiet'))
 
 const command = fileURLToPath(new URL('hookledger.mjs', import.meta.url))
 // the worker process runs what this one is said to run: the command line, not this script again
-process.argv = [process.argv[0], command, 'dev', '--simulate', ...process.argv.slice(2)]
+process.argv = [process.argv[0], command, 'dev', ...process.argv.slice(2)]
+// `dev` passes these arguments to the process that runs the configuration.
+process.execArgv.push('--import', import.meta.resolve('../demo/join-dev.ts'))
 
 if (process.env.npm_lifecycle_event === 'start') {
   // npm passes a signal to its shell, and some shells die of it without passing it on

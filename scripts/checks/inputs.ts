@@ -93,7 +93,7 @@ export function inputsOf(checkout: Checkout, entries: string[], isOpaque = true)
       if (isManual(path)) return readsAllPages || (isDeleted && mentions(basename(path)))
       // Nothing shows any longer who used a deleted file.
       if (isDeleted) return !isTestFile(path)
-      if (/^(src|examples)\//.test(path)) return usesAllSource
+      if (/^(src|examples|demo)\//.test(path)) return usesAllSource
       // Any other file, such as SQL or the lock file, can affect every check.
       return !/^(test|bench|campaign|console|scripts|\.ci|\.github)\//.test(path)
     },

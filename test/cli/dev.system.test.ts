@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stripeEvent } from '../../src/testing/simulators/stripe/builders/stripe-events.ts'
 import { createTestDatabase, type TestDatabase } from '../support/test-database.ts'
+import { compiled } from '../support/compiled.ts'
 import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { usersDeadlines, withDeadlines } from '../support/deadlines.ts'
 import { oncePool } from '../support/once-pool.ts'
@@ -287,7 +288,10 @@ describe('the emails of hookledger dev', () => {
   afterAll(() => removeDataDir(ownDir))
 
   async function simulating(orders: number): Promise<{ process: Spawned; at: DevJson }> {
-    const process = spawned(['dev', '--simulate', '--report', '--orders', String(orders)], {
+    const process = spawned(['dev'], {
+      NODE_OPTIONS: `--import=${compiled('demo/join-dev.ts')}`,
+      DEMO_ORDERS: String(orders),
+      DEMO_REPORT: 'yes',
       HOOKLEDGER_DATA_DIR: ownDir,
       // A killed fetch is repeated when its lease ends, and the simulation waits only a minute for that.
       ...withDeadlines({ call: usersDeadlines.call, lease: usersDeadlines.lease }),

@@ -58,7 +58,6 @@ describe('hookledger', () => {
     ],
     [['start', '--roles', 'gathr'], 'unknown role "gathr", did you mean gather?'],
     [['start', '--port', '70000'], '--port must be'],
-    [['dev', '--orders', 'many', '--simulate', '--config', shop], '--orders must be'],
     [['replay', '--config', shop], 'specify what to replay'],
     [['replay', 'evt_1', '--all-dead', '--config', shop], 'give an event id'],
     [['replay', '--type', 'a', '--since', 'noon', '--config', shop], '--since must be a time'],

@@ -12,12 +12,9 @@ import {
   subscriptionUpdated,
   type Play,
 } from '../../src/testing/kit/index.ts'
-import {
-  expectedTeams,
-  type ExpectedTeam,
-} from '../../src/testing/demo/simulation/expected-teams.ts'
-import { prepareTeamCatalog, TeamLife } from '../../src/testing/demo/simulation/team-life.ts'
-import { planTeam, teamScenarios } from '../../src/testing/demo/simulation/team-scenarios.ts'
+import { expectedTeams, type ExpectedTeam } from '../../demo/simulation/expected-teams.ts'
+import { prepareTeamCatalog, TeamLife } from '../../demo/simulation/team-life.ts'
+import { planTeam, teamScenarios } from '../../demo/simulation/team-scenarios.ts'
 import { createRandom } from '../../src/testing/simulators/stripe/state/random.ts'
 import {
   createStripeDouble,

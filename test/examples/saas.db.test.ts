@@ -2,16 +2,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { custom, stripe } from 'hookledger'
 import { setup } from '../../examples/saas/credits.ts'
 import { saas } from '../../examples/saas/saas.ts'
-import {
-  reportTeams,
-  subscriptionsOf,
-  type TeamsReport,
-} from '../../src/testing/demo/simulate-teams.ts'
+import { reportTeams, subscriptionsOf, type TeamsReport } from '../../demo/simulate-teams.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
-import { isWorkedOff } from '../../src/testing/demo/summary.ts'
+import { isWorkedOff } from '../../src/cli/dev/worked-off.ts'
 import { signStripe } from '../../src/testing/simulators/sign.ts'
-import { prepareTeamCatalog, TeamLife } from '../../src/testing/demo/simulation/team-life.ts'
-import { planTeam, teamScenarios } from '../../src/testing/demo/simulation/team-scenarios.ts'
+import { prepareTeamCatalog, TeamLife } from '../../demo/simulation/team-life.ts'
+import { planTeam, teamScenarios } from '../../demo/simulation/team-scenarios.ts'
 import { createRandom } from '../../src/testing/simulators/stripe/state/random.ts'
 import { serveStripeDouble, type ServedDouble } from '../../src/testing/simulators/stripe/serve.ts'
 import {

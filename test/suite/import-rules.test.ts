@@ -38,6 +38,7 @@ const planted = [
   ['generic-without-features', 'library/start/a.ts', 'billing/rules/a.ts'],
   ['generic-without-features', 'operator/audit/a.ts', 'billing/a.ts'],
   ['orders-without-billing', 'orders/a.ts', 'billing/a.ts'],
+  ['package-without-demo', 'cli/a.ts', '../demo/a.ts'],
   ['no-cycles', 'cli/cycle.ts', 'cli/cycle.ts'],
   ['no-orphans', 'cli/orphan.ts'],
   ['pure-floors', 'base/core/a.ts', 'fs'],
@@ -80,5 +81,7 @@ it.each(planted)('%s reports %s importing %s', (rule, from, to = from) => {
   const reported = violations.filter(
     (each) => each.rule.name === rule && each.from === `src/${from}`,
   )
-  expect(reported.map((each) => each.to)).toContainEqual(expect.stringContaining(to))
+  expect(reported.map((each) => each.to)).toContainEqual(
+    expect.stringContaining(to.replace('../', '')),
+  )
 })

@@ -3,10 +3,7 @@
  * shares no code with the engine: no event and no workflow is read, only objects and rows.
  */
 import type pg from 'pg'
-import {
-  expectedOutcomes,
-  type ExpectedOutcome,
-} from '../../src/testing/demo/simulation/expected-outcome.ts'
+import { expectedOutcomes, type ExpectedOutcome } from '../../demo/simulation/expected-outcome.ts'
 import type { StripeVerbs } from '../../src/testing/simulators/stripe/verbs.ts'
 
 /** What the ledger must say of an order when all is known and mended. */

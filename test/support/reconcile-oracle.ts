@@ -5,10 +5,7 @@
  */
 import type pg from 'pg'
 import type Stripe from 'stripe'
-import {
-  expectedOutcomes,
-  type ExpectedOutcome,
-} from '../../src/testing/demo/simulation/expected-outcome.ts'
+import { expectedOutcomes, type ExpectedOutcome } from '../../demo/simulation/expected-outcome.ts'
 import { expectedLicenses } from './oracle-license.ts'
 import type { Expectation, Sown } from './reconcile-seeds.ts'
 import { eventsOf, type World, type WorldOrder } from './reconcile-world.ts'

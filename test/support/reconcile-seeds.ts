@@ -4,9 +4,9 @@
  */
 import type pg from 'pg'
 import type Stripe from 'stripe'
-import type { Step } from '../../src/testing/demo/simulation/order-life.ts'
-import type { SimulatedOrder } from '../../src/testing/demo/simulation/simulated-order.ts'
-import { listPrice } from '../../src/testing/demo/simulation/simulated-order.ts'
+import type { Step } from '../../demo/simulation/order-life.ts'
+import type { SimulatedOrder } from '../../demo/simulation/simulated-order.ts'
+import { listPrice } from '../../demo/simulation/simulated-order.ts'
 import type { Random } from '../../src/testing/simulators/stripe/state/random.ts'
 import type { StripeDouble } from '../../src/testing/simulators/stripe/stripe-double.ts'
 import { paymentIntentSucceeded } from '../../src/testing/simulators/stripe/builders/stripe-events.ts'

@@ -5,14 +5,11 @@
  * that seeded it.
  */
 import type Stripe from 'stripe'
-import { dealOrders } from '../../src/testing/demo/simulation/deal-orders.ts'
-import { OrderLife, type Step } from '../../src/testing/demo/simulation/order-life.ts'
-import { planScenario } from '../../src/testing/demo/simulation/scenarios.ts'
-import type { SimulatedOrder } from '../../src/testing/demo/simulation/simulated-order.ts'
-import {
-  planSubscription,
-  prepareCatalog,
-} from '../../src/testing/demo/simulation/subscription-lives.ts'
+import { dealOrders } from '../../demo/simulation/deal-orders.ts'
+import { OrderLife, type Step } from '../../demo/simulation/order-life.ts'
+import { planScenario } from '../../demo/simulation/scenarios.ts'
+import type { SimulatedOrder } from '../../demo/simulation/simulated-order.ts'
+import { planSubscription, prepareCatalog } from '../../demo/simulation/subscription-lives.ts'
 import { createRandom, type Random } from '../../src/testing/simulators/stripe/state/random.ts'
 import {
   createStripeDouble,

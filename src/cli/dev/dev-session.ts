@@ -21,10 +21,9 @@ import {
 import { keyVariables, provideSimulated } from './simulated-variables.ts'
 import { inlineText, serveInline } from './inline.ts'
 import type { LoadedInline } from '../config-file.ts'
-import { needsEngine } from '../../library/inline/options.ts'
 import { keepCounting } from './count-payments.ts'
 import { explainMissingTable, reconcileOnce } from './first-run.ts'
-import { openMail, type Mail } from '../demo/mail.ts'
+import { openMail, type Mail } from './mail.ts'
 import type { Output, Style } from '../format/output.ts'
 import { openAnyProject, withConnection, type Project } from '../project.ts'
 import { openProvider, type Provider } from './provider.ts'
@@ -39,7 +38,7 @@ import {
 import { requireMigratable } from '../refused-settings.ts'
 import { serve, type Serving } from '../serve.ts'
 import { consoleUrlOf, localAccess } from './console-access.ts'
-import { requireDemoShop, simulate } from '../demo/simulate.ts'
+import { demoSlot, type DemoStage } from './demo-slot.ts'
 import { simulatedSources } from '../../testing/simulators/stripe/simulated-sources.ts'
 import { joinLines } from '../format/table.ts'
 
@@ -74,6 +73,7 @@ export class DevSession {
   readonly #closing: Closing
   readonly #stopping = new AbortController()
   readonly #stopped = once(this.#stopping.signal, 'abort')
+  readonly #isDemo = demoSlot.play !== undefined
   #serving: Serving | undefined
 
   constructor(world: CommandWorld, out: Output, plan: SessionPlan) {
@@ -167,7 +167,7 @@ export class DevSession {
     this.#announce(serving.url, where, whereText)
     keepCounting(project, provider.url, this.#closing, this.#out)
     warnOfSecondWorker(project.parts.database(), plan.worker, this.#closing, this.#out)
-    if (plan.worker && plan.simulated === null)
+    if (plan.worker && !this.#isDemo)
       reconcileOnce(project, provider.url, this.#closing, this.#out, plan.printed !== null)
     if (plan.printed === null)
       await this.#begin(project, { provider, mail, sender, consoleUrl, url: serving.url })
@@ -179,22 +179,19 @@ export class DevSession {
   /** What happens once in a run of `dev`, and not after a reload. */
   async #begin(
     project: Project,
-    services: Pick<
-      Parameters<typeof simulate>[0],
-      'provider' | 'mail' | 'sender' | 'consoleUrl' | 'url'
-    >,
+    services: Pick<DemoStage, 'provider' | 'mail' | 'sender' | 'consoleUrl' | 'url'>,
   ): Promise<void> {
-    const { simulated: orders, report: fullReport, url: printedUrl, worker } = this.#plan
+    const { url: printedUrl, worker } = this.#plan
     const [world, out, { signal }] = [this.#world, this.#out, this.#stopping]
-    if (orders !== null)
+    const { play } = demoSlot
+    if (!worker) out.note('no worker: events wait until your app calls hookledger.start()')
+    else if (play)
       await withConnection(world, project, (db) =>
-        simulate({ ...services, out, world, project, orders, fullReport, db, printedUrl, signal }),
+        play({ ...services, out, world, project, db, printedUrl, signal }),
       )
-    else if (!worker) out.note('no worker: events wait until your app calls hookledger.start()')
   }
 
   async #runInline(loaded: LoadedInline, provider: Provider, mail: Mail): Promise<void> {
-    if (this.#plan.simulated !== null) throw needsEngine('--simulate')
     provider.withoutStore(null)
     const { environment } = this.#world
     const served = await serveInline(loaded, this.#plan.url, environment, this.#out, this.#closing)
@@ -220,7 +217,6 @@ export class DevSession {
   /** Brings the database to what the configuration needs. */
   async #prepare(project: Project): Promise<void> {
     project.parts.isDev = true
-    if (this.#plan.simulated !== null) requireDemoShop(project)
     const { parts, loaded } = project
     const { environment, limits } = parts.config
     await withConnection(this.#world, project, async (db) => {
@@ -242,9 +238,9 @@ export class DevSession {
     const options = this.#plan
     const { stderr, environment } = this.#world
     // A person reads the demo's output, also through a pipe.
-    const pretty = stderr.isTTY === true || (options.simulated !== null && !this.#out.json)
+    const pretty = stderr.isTTY === true || (this.#isDemo && !this.#out.json)
     const log = createLog({
-      level: this.#logLevel(options.simulated !== null),
+      level: this.#logLevel(this.#isDemo),
       pretty,
       color: stderr.isTTY === true && !environment.noColor,
     })
@@ -257,7 +253,7 @@ export class DevSession {
         'receive',
         ...(options.worker ? (['work', 'gather', 'dispatch'] as const) : []),
         // Without a simulation there is one run at startup, and then the user decides when.
-        ...(options.simulated === null ? [] : (['reconcile'] as const)),
+        ...(this.#isDemo ? (['reconcile'] as const) : []),
         ...(options.console ? (['console'] as const) : []),
       ],
       localConsole: localAccess(project.parts, options),

@@ -5,10 +5,6 @@ export interface DevOptions {
   readonly file: string
   readonly port: number | undefined
   readonly host: string
-  /** How many orders to simulate; null for none. */
-  readonly simulated: number | null
-  /** Whether the simulation ends with its full report. */
-  readonly report: boolean
   readonly console: boolean
   /** False if the app runs the only worker. */
   readonly worker: boolean

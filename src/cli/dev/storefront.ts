@@ -9,7 +9,7 @@ import { dateText, priceText } from '../../testing/simulators/stripe/pages/page-
 import type { SharedClock } from '../../testing/simulators/stripe/clocks/shared-clock.ts'
 import type { Markup, PageResult } from '../../testing/simulators/stripe/pages/page-frame.ts'
 import type { StripeDouble } from '../../testing/simulators/stripe/stripe-double.ts'
-import { isWorkedOff } from '../../testing/demo/summary.ts'
+import { isWorkedOff } from './worked-off.ts'
 
 /** What the page sells. */
 export interface Store {

@@ -18,6 +18,8 @@ export const changedSurface: RegExp[] = [
   /^method billing\.(previewChange|upcoming)$/,
   // These commands are named `payments` and `problems`.
   /^flag (takings|findings)( |$)/,
+  // The demo is not in the package.
+  /^flag dev .*\b(simulate|orders|report)\b/,
   // The overview has `summary`, `todo[0]` and `last_day.duplicates` instead.
   /^field get \/api\/overview 200 \S+ \.(verdict|first|duplicates_absorbed)\b/,
 ]
@@ -31,6 +33,8 @@ export const changedTypes: RegExp[] = [
 
 /** For `reads.system.test.ts`: lines of `differences.ts`, in the form `READ PATH: BEFORE became AFTER`. */
 export const changedResults: RegExp[] = [
+  // The demo is not in the package.
+  /^flag dev .*\b(simulate|orders|report)\b/,
   // The overview has `summary`, `todo[0]` and `last_day.duplicates` instead.
   /^GET \/api\/overview \.output\.(verdict|first|duplicates_absorbed): .* became undefined$/,
   // The list has the same codes as the causes of `status`.

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type Stripe from 'stripe'
 import { saas } from '../../../examples/saas/saas.ts'
 import { play, type Play } from '../../../src/testing/kit/index.ts'
-import { prepareTeamCatalog, TeamLife } from '../../../src/testing/demo/simulation/team-life.ts'
+import { prepareTeamCatalog, TeamLife } from '../../../demo/simulation/team-life.ts'
 import { createRandom } from '../../../src/testing/simulators/stripe/state/random.ts'
 import { createStripeDouble } from '../../../src/testing/simulators/stripe/stripe-double.ts'
 

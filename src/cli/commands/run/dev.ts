@@ -1,6 +1,6 @@
-/** `hookledger dev`: everything in one go, with a simulation of the demo shop where it is asked for. */
+/** `hookledger dev`: everything in one go. */
 import type { CommandDef } from 'citty'
-import { flag, option } from '../../args.ts'
+import { option } from '../../args.ts'
 import { command, usageError } from '../../command.ts'
 import { findConfigFile } from '../../config-file.ts'
 import { defaultPort, DevSupervisor } from '../../dev/supervisor.ts'
@@ -10,13 +10,6 @@ import { portOf } from './start.ts'
 export const devCommand: CommandDef = command(
   'Run everything locally and reload it when you edit; starts PostgreSQL unless DATABASE_URL is set',
   {
-    simulate: {
-      type: 'boolean',
-      description: "Simulate the demo shop's orders",
-      negativeDescription: 'Skip the simulation',
-    },
-    orders: option('Simulate this many orders (default: 300)', 'N'),
-    report: flag("Print the simulation's full report (default: a summary)"),
     port: option(`Listen on this port (default: PORT, else ${defaultPort} or a free one)`),
     host: option('Listen on this address (default: HOST, else 127.0.0.1)'),
     'forward-to': option(
@@ -43,8 +36,6 @@ export const devCommand: CommandDef = command(
     const forwardTo = args['forward-to']
     if (forwardTo !== undefined && !(/^https?:\/\//.test(forwardTo) && URL.canParse(forwardTo)))
       throw usageError('--forward-to must be a URL such as http://localhost:3000/webhooks/stripe')
-    if (args.worker === false && args.simulate === true)
-      throw usageError('--simulate needs the worker, so leave out --no-worker')
     const file = findConfigFile(world.cwd, args.config)
     const outputFlags = [
       ...(out.json ? ['--json'] : []),
@@ -58,14 +49,6 @@ export const devCommand: CommandDef = command(
       forwardTo,
       console: args.console !== false,
       worker: args.worker !== false,
-      report: args.report === true,
-      simulated: args.simulate === true ? ordersOf(args.orders) : null,
     })
   },
 )
-
-function ordersOf(text: string | undefined): number {
-  const orders = Number(text ?? 300)
-  if (Number.isInteger(orders) && orders > 0 && orders <= 100_000) return orders
-  throw usageError(`--orders must be a whole number from 1 to 100000, not "${text}"`)
-}

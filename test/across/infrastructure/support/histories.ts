@@ -1,5 +1,5 @@
 /** Small things that tests of infrastructure share: waiting, adding lives up, and what acknowledged events a cluster lacks. */
-import type { SimulationResult } from '../../../../src/testing/demo/simulation/simulation-report.ts'
+import type { SimulationResult } from '../../../../demo/simulation/simulation-report.ts'
 import { isSuccess } from '../../../../src/testing/simulators/stripe/state/provider-log.ts'
 import type { Cluster } from './cluster.ts'
 import type { ShopOn } from './shop-on.ts'

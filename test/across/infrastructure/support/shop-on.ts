@@ -9,7 +9,7 @@ import { setup } from '../../../../examples/shop/setup.ts'
 import type { Database } from '../../../../src/base/postgres/executor.ts'
 import { migrate } from '../../../../src/base/postgres/schema/migrate.ts'
 import { createDatabase, createPool } from '../../../../src/base/postgres/connection/pool.ts'
-import type { SimulationResult } from '../../../../src/testing/demo/simulation/simulation-report.ts'
+import type { SimulationResult } from '../../../../demo/simulation/simulation-report.ts'
 import type { Cluster } from './cluster.ts'
 
 /** Makes the schema and the shop's tables. */
