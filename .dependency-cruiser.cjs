@@ -16,7 +16,7 @@ const parts = [
   ...within('recovery', 'reconciliation', 'repair'),
   ...within('library', 'calls', 'import', 'config', 'inline'),
   ...['billing', 'orders'],
-  ...within('monitoring', 'payments', 'manual-deliveries', 'registry', 'health'),
+  ...within('monitoring', 'payments', 'manual-deliveries', 'registry', 'health', 'audit'),
   ...['wiring.ts', 'hookledger.ts', 'operator', 'operator/api'],
   ...within('web', 'webhooks', 'buyer', 'hosts'),
   ...['testing/simulators', 'testing', 'cli'],
@@ -157,7 +157,7 @@ module.exports = {
       name: 'generic-without-features',
       comment: 'billing and orders plug in through their feature.ts and src/monitoring/registry',
       severity: 'error',
-      from: { path: [generic, '^src/operator/(audit/|status/gauges)'] },
+      from: { path: [generic, '^src/monitoring/audit/', '^src/operator/(audit/|status/gauges)'] },
       to: { path: '^src/(billing|orders)/' },
     },
     {

@@ -45,6 +45,7 @@ import { HandOver } from './base/postgres/connection/hand-over.ts'
 import { Poller } from './base/postgres/poller.ts'
 import { Invocations } from './library/calls/invocations.ts'
 import type { Feature } from './library/calls/feature.ts'
+import { auditJob } from './monitoring/audit/job.ts'
 import { Watch } from './monitoring/health/notify/watch.ts'
 import { schemaGuards } from './monitoring/registry/guards.ts'
 import { coveredWaitsOf } from './recovery/reconciliation/checks/check.ts'
@@ -194,6 +195,10 @@ export class HookledgerParts {
     return backgroundJobs(this, contexts, [...added, ...this.watch.jobs(of)])
   }
 
+  auditJob(of: 'worker' | 'invocation'): Job {
+    return auditJob(this, of)
+  }
+
   /** Start checks, and what a start writes down. */
   get registration(): Registration {
     this.#registration ??= new Registration({
@@ -266,7 +271,7 @@ export class HookledgerParts {
 
   async worker(options: WorkerOptions = {}): Promise<Worker> {
     const contexts = await this.contexts()
-    const jobs = await this.#jobs(contexts, 'worker')
+    const jobs = [...(await this.#jobs(contexts, 'worker')), this.auditJob('worker')]
     const { workRole } = await load(import('./library/calls/roles.ts'))
     const parts = { ...contexts, jobs, poller: this.#poller(), handOver: this.#handOver }
     return workRole(parts, options)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { custom, NotDone } from 'hookledger'
-import { audit } from '../../src/operator/audit/audit.ts'
+import { defaultAuditLimits, runCheck } from '../../src/operator/audit/audit.ts'
 import { appOrderChecks } from '../../src/orders/schema/audit.ts'
 import { attempt, dispute, paid, refund, useOwnShop } from './own-scene.ts'
 import { rowsQuery } from './own-shop.ts'
@@ -20,12 +20,12 @@ async function open({ orders, ...setup } = {}) {
     shop.column(
       `select evidence ->> 'reason' from findings where kind = 'access_differs' and state = 'open'`,
     )
+  const check = appOrderChecks(shop.parts.config.orders).find(
+    ({ name }) => name === 'access_differs_unreported',
+  )
+  const result = () => runCheck(shop.parts.database(), check, defaultAuditLimits)
   const audited = async () => {
-    const checks = appOrderChecks(shop.parts.config.orders)
-    const report = await audit(shop.parts.database(), undefined, undefined, checks)
-    const { examples, skipped } = report.checks.find(
-      ({ check }) => check === 'access_differs_unreported',
-    )
+    const { examples, skipped } = await result()
     expect(skipped).toBeNull()
     return examples.map(({ detail }) => detail)
   }
@@ -40,7 +40,7 @@ async function open({ orders, ...setup } = {}) {
     await reconcile()
     return [violations, await problems()]
   }
-  return { ...shop, problems, audited, later }
+  return { ...shop, problems, result, audited, later }
 }
 
 it.each([
@@ -123,6 +123,18 @@ it('raises no alarm for an order or a row that has just changed', async () => {
     expect([await shop.audited(), await shop.problems()]).toEqual([[], []])
   }
   expect(await shop.later()).toEqual([[], []])
+})
+
+it('does not fail the audit for an older row whose access has just changed', async () => {
+  const shop = await open()
+  await shop.play(paid(), grant)
+  expect(await shop.later()).toEqual([[], []])
+  await shop.play(revoke)
+  const spared = { holds: true, skipped: expect.stringContaining('1 differing row may have just') }
+  expect(await shop.result()).toMatchObject(spared)
+  await shop.reconcile()
+  expect(await shop.result()).toMatchObject(spared)
+  expect((await shop.later())[0]).toEqual(['the order is paid, but its access is not granted'])
 })
 
 it('fulfills an order even if the column cannot be computed', async () => {

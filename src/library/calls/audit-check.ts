@@ -24,6 +24,8 @@ export interface AuditLimits {
   readonly graceMs: number
   /** How many stored bodies, and requests, are compared with their hash; the newest and the oldest unfinished. */
   readonly bodies: number
+  /** Set for the audit that runs by itself. It reports only a violation that it has seen twice, an hour apart. */
+  readonly isScheduled?: boolean
 }
 
 /** A query that returns violations, as rows of `key` (what is concerned) and `detail` (what is wrong). */
@@ -41,6 +43,10 @@ export interface AuditCheck {
    * until a day) is told as known: it is the finding that calls a person. Past its time it is a violation again.
    */
   readonly knownByFinding?: boolean
+  /** Its rows have `is_recent`, which is true if the app may have just changed one. That is no violation yet. */
+  readonly marksRecent?: boolean
+  /** `status` and the notifications already report what it finds, so the audit that runs by itself leaves it out. */
+  readonly hasOwnAlarm?: boolean
   readonly sql: (schema: string, schemaName: string) => string
   readonly values?: (
     limits: AuditLimits,

@@ -30,7 +30,7 @@ import type { AppConfig } from './app-config.ts'
 export interface RunOnceOptions {
   /** No new work starts after this many milliseconds. Work in progress is finished. */
   readonly budgetMs: number
-  /** Whether to advance the restore check's counter and run due reconciliation. Default: true. */
+  /** Whether to advance the restore check's counter and run reconciliation and the audit when they are due. Default: true. */
   readonly checks?: boolean | undefined
 }
 
@@ -49,6 +49,7 @@ export interface InvocationParts {
   features(which: 'configured'): Promise<readonly ChecksWithoutApi[]>
   runOnceParts(): Promise<RunOnceParts>
   reconciler(options: ReconcilerOptions): Promise<Reconciler>
+  auditJob(of: 'invocation'): Job
   readonly restoreCheck: RestoreCheck
 }
 
@@ -126,7 +127,7 @@ export class Invocations {
     }
   }
 
-  /** Runs the restore check, all due work, and then due reconciliation. */
+  /** Runs the restore check, all due work, and then reconciliation and the audit if they are due. */
   async runOnce(options: RunOnceOptions): Promise<RunOnceResult> {
     checkAction('runOnce()', options, ['budgetMs', 'checks'])
     const { budgetMs, checks = true } = options
@@ -180,7 +181,8 @@ export class Invocations {
         return reconciliation != null
       },
     }
-    const { events, operations, idle } = await drain(parts, until, [reconcile])
+    const audit = this.#parts.auditJob('invocation')
+    const { events, operations, idle } = await drain(parts, until, [reconcile, audit])
     const result: RunOnceResult = {
       events: events + recovered,
       operations,

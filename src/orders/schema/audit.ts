@@ -1,4 +1,5 @@
 /** The checks of the app's own orders. They read only the tables, and share nothing with the rules. */
+import { storedValues } from '../../base/postgres/stored-values.ts'
 import type { ResolvedOrders } from '../../library/config/orders.ts'
 import { accessDifferencesSql } from '../checks/access-differences.ts'
 import { lostOperations, requestSumsSql } from '../checks/request-sums.ts'
@@ -37,19 +38,34 @@ const awaitsRefund = (s: string): string =>
     where x.order_id = o.order_id and (x.effect_type = 'pendingRefund' or x.effect_type = 'request' and x.data ->> 'kind' = 'refund')
       and d.decided_at > now() - interval '14 days')`
 
+const recently = `now() - interval '15 minutes'`
+
+const watchedSql = (s: string): string =>
+  `select seen ->> 0 from json_array_elements(${storedValues.grantedRows.sql(s)}::json) seen
+    where to_timestamp((seen ->> 1)::float8 / 1000) < ${recently}`
+
+const hasFailed = (s: string): string =>
+  `exists (select from ${s}findings where kind = 'audit_failed' and state in ('open', 'repairing')
+    and evidence ->> 'check' = 'access_differs_unreported')`
+
 function accessChecks({ rows }: ResolvedOrders): AuditCheck[] {
   if (rows.grantedSql === undefined) return []
-  const recently = `now() - interval '15 minutes'`
   return [
     {
       promise: 'P4',
       name: 'access_differs_unreported',
       holds: 'the access in your table agrees with the payments or is reported as a problem',
-      // `$1` names the column that says when a row was made, if there is one.
-      sql: (s) => `select 'order:' || id as key, reason as detail
+      marksRecent: true,
+      // `$1` names the column that says when a row was made, if there is one. No column says when its access changed.
+      // So a difference counts only if it was seen earlier, by reconciliation or by the audit that runs by itself.
+      sql: (s) => `select 'order:' || id as key, reason as detail,
+          not ($2::boolean or id in (${watchedSql(s)}) or ${hasFailed(s)}) as is_recent
         from (${accessDifferencesSql(s, rows, `((to_jsonb(r) ->> $1::text)::timestamptz > ${recently}) is not true`)}) v
         where not is_reported and (decided_at > ${recently}) is not true`,
-      values: async (_limits, _schema, tx) => [(await rows.shape(tx)).notBefore ?? null],
+      values: async ({ isScheduled = false }, _schema, tx) => [
+        (await rows.shape(tx)).notBefore ?? null,
+        isScheduled,
+      ],
     },
   ]
 }

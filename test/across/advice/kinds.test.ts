@@ -15,7 +15,7 @@ const kindsWithoutSteps = words(`
 /** Causes whose advice concerns the host or the provider's dashboard, or is that of a finding. `test/monitoring/health` has them. */
 const causesWithoutSteps = words(`
   connect_endpoint_unfit database_blocked database_read_only database_unreachable dispute_open job_fails never_checked
-  never_reconciled no_cron not_recovered pass_failed webhooks_missing webhooks_refused worker_stuck`)
+  never_reconciled no_cron not_audited not_recovered pass_failed webhooks_missing webhooks_refused worker_stuck`)
 
 function textsIn(folder, name) {
   const path = join(import.meta.dirname, folder)

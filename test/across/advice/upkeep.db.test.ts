@@ -3,7 +3,7 @@
 /** The advice about reconciliation, retention and rollbacks. */
 import { expect, onTestFinished, vi } from 'vitest'
 import { installFailpoints } from '../../../src/base/core/failpoints.ts'
-import { minute } from './shop.ts'
+import { hour, minute } from './shop.ts'
 import { billing, selling } from './subscriber.ts'
 import { findProblem, useTable } from './table.ts'
 
@@ -71,6 +71,22 @@ row('retention_fails', 'fix the cause and prune', {
     expect(problem.reason).toContain('deliveries')
     await shop.rows('drop trigger audited on hookledger.deliveries')
     await runAlone(problem, shop, /^prune/)
+  },
+  money: served,
+})
+
+row('audit_failed', 'run the audit, and correct the cause', {
+  app: sales,
+  async cause(shop) {
+    await shop.buy('ada')
+    await shop.deliver()
+    await shop.edit(`update hookledger.ledger_decisions set actor = '' where kind = 'fulfilled'`)
+  },
+  async follow(problem, shop) {
+    const { stdout } = await problem.run(/^audit/)
+    expect(stdout).toMatch(/decision_without_reason: 1 violation.*\n +decision:\d+: no actor/)
+    await shop.edit(`update hookledger.ledger_decisions set actor = 'worker' where actor = ''`)
+    await shop.pass(hour)
   },
   money: served,
 })

@@ -33,7 +33,8 @@ export const auditCommand: CommandDef = databaseCommand(
     const report = await auditFor(db, parts.config, bodies, () =>
       out.progress(`audit: ${plural(++done, 'check')} run so far`),
     )
-    const warnings = (await findCauses(db, parts.config)).unchecked.map(({ text }) => text)
+    const { unchecked } = await findCauses(db, parts.config)
+    const warnings = unchecked.flatMap(({ code, text }) => (code === 'not_audited' ? [] : text))
     out.result(
       { ...report, not_covered: [ownTables(report)], never_run: warnings },
       (safe, style) =>

@@ -20,6 +20,7 @@ type OperationKind =
   | 'key_refused'
   | 'account_unreadable'
   | 'database_went_back'
+  | 'audit_failed'
 
 export const operationKinds: KindTable<OperationKind> = {
   wait_overdue: {
@@ -158,6 +159,15 @@ export const operationKinds: KindTable<OperationKind> = {
     cause: 'One merchant’s records cannot be read, so its lost webhooks are not recovered.',
     advice:
       'Have the merchant correct its key or connect again. If it has left, run hookledger problems dismiss with --until 2100-01-01.',
+  },
+  audit_failed: {
+    ...contradiction('high'),
+    isCondition: true,
+    meaning: 'A check of the daily audit has found the same violation for an hour.',
+    cause: 'The stored data fails the check {check} of the daily audit.',
+    plainCause: 'The stored data fails a check of the daily audit.',
+    advice:
+      'Have a developer run hookledger audit, which lists the rows, and correct their cause. This closes about an hour after the check passes. If the rows must stay as they are, dismiss this.',
   },
   database_went_back: {
     ...lag('high'),

@@ -162,7 +162,7 @@ function noCron({ now, invocations }: Facts, { seenAt, patienceMs }: Host): Foun
 }
 
 export interface NeverRun {
-  readonly code: 'never_reconciled' | 'never_checked' | 'not_recovered'
+  readonly code: 'never_reconciled' | 'never_checked' | 'not_recovered' | 'not_audited'
   readonly text: string
   /** Set if no run can change it, as for a source without an API. It then does not color the verdict. */
   readonly isNote?: boolean
@@ -171,6 +171,7 @@ export interface NeverRun {
 /** The checks that have never run, so that the absence of findings is not mistaken for health. They are no causes. */
 export function neverRun(facts: Facts, { kind }: Host): NeverRun[] {
   const { sources, config, hasRestoreCheck, roles } = facts
+  const unaudited = facts.invocations.audit?.result
   const isRunning = (role: string): boolean => roles[role]?.aliveSince != null
   const fix =
     kind === 'cron'
@@ -208,5 +209,6 @@ export function neverRun(facts: Facts, { kind }: Host): NeverRun[] {
             text: `the restore check has never run, so lost commits go unnoticed: ${isRunning('work') ? firstRun : fix}`,
           } as const,
         ]),
+    ...(unaudited ? [{ code: 'not_audited', text: unaudited, isNote: true } as const] : []),
   ]
 }

@@ -21,9 +21,9 @@ interface Role {
 }
 
 export interface HostSignals {
-  /** `endpoints` is the host's last check of the endpoints for connected accounts. */
+  /** `endpoints` is the host's last check of the endpoints for connected accounts. The result of `audit` says what it left unchecked. */
   readonly invocations: Readonly<
-    Partial<Record<'worker' | 'cron' | 'cron_refused' | 'webhook' | 'endpoints', Invocation>>
+    Partial<Record<'worker' | 'cron' | 'cron_refused' | 'webhook' | 'endpoints' | 'audit', Invocation>>
   >
   readonly roles: Readonly<Partial<Record<string, Role>>>
 }
@@ -36,7 +36,7 @@ export const hostSignals: SignalSql<HostSignals> = {
     select caller, ${ms('first_at')} as "firstAt", ${ms('called_at')} as "calledAt", ${ms('completed_at')} as "completedAt",
       result, cannot_start as "cannotStart",
       (select percentile_disc(0.5) within group (order by gap desc) from unnest(gaps_ms) gap) as "usualGapMs"
-    from ${s}invocations where caller in ('worker', 'cron', 'cron_refused', 'webhook', 'endpoints')) x)`,
+    from ${s}invocations where caller in ('worker', 'cron', 'cron_refused', 'webhook', 'endpoints', 'audit')) x)`,
   roles: (s) => `(select coalesce(json_object_agg(role, x order by role), '{}') from (
     select role, ${ms('max(seen_at)')} as "seenAt", count(*) filter (where ${isAliveSql}) as alive,
       ${ms(`min(started_at) filter (where ${isAliveSql})`)} as "aliveSince"

@@ -2,6 +2,8 @@
 /** Passes as the worker's own log-in, which may do what they need and nothing more. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, stripe, type Hookledger } from 'hookledger'
+import { createDatabase } from '../../../../src/base/postgres/connection/pool.ts'
+import { findCauses } from '../../../../src/monitoring/health/diagnose.ts'
 import { partsOf } from '../../../../src/hookledger.ts'
 import { probe, probeSecret, probeWorkflow } from '../../../support/probe.ts'
 import { listed, scriptedRecords } from '../../../support/scripted-records.ts'
@@ -67,6 +69,25 @@ describe('a pass as the worker', () => {
       `select count(*)::int as old from reconciliation_runs where started_at < now() - interval '90 days'`,
     )
     expect(rows).toEqual([{ old: 0 }])
+  })
+
+  it('runs the daily audit, and raises no alarm for a check whose table it may not read', async () => {
+    await bench.admin.query(`update installation set created_at = now() - interval '2 days'`)
+    const { rows } = await bench.as.worker.query('select current_user as name')
+    const grantees = await bench.admin.query(
+      `select grantee::regrole::text as role from pg_class, aclexplode(relacl)
+      where oid = 'usage_rollups'::regclass and grantee <> relowner and pg_has_role($1::name, grantee, 'usage')`,
+      [rows[0].name],
+    )
+    await bench.admin.query(`revoke all on usage_rollups from ${grantees.rows[0].role}`)
+    expect((await worker.runOnce({ budgetMs: 120_000 })).failures).toBeUndefined()
+    const asConsole = createDatabase(bench.as.console, bench.schemaName)
+    const { unchecked, found } = await findCauses(asConsole, partsOf(worker).config)
+    expect(found.filter(({ name }) => name === 'audit_failed')).toEqual([])
+    expect(unchecked.at(-1)).toMatchObject({
+      isNote: true,
+      text: 'the daily audit lacks the database privileges for usage_total_differs: run hookledger audit',
+    })
   })
 
   it('may not change who ran a pass, move a checkpoint to another kind, or undo a repair', async () => {

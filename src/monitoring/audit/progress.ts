@@ -1,9 +1,9 @@
 /** P5: unfinished work has a deadline and, after it, a finding with an owner. */
-import { featureSchemas } from '../../monitoring/registry/schemas.ts'
+import { featureSchemas } from '../registry/schemas.ts'
 import { milliseconds } from '../../library/calls/audit-check.ts'
 import { unfinishedSql } from './acceptance.ts'
 import { checksOf } from './checks-of.ts'
-import { isAlarmSql } from '../../monitoring/registry/finding-kinds.ts'
+import { isAlarmSql } from '../registry/finding-kinds.ts'
 
 export const progressChecks = checksOf('P5', {
   event_in_no_state: {
@@ -18,6 +18,7 @@ export const progressChecks = checksOf('P5', {
   },
   pending_too_long: {
     holds: 'every event that has been pending too long is reported as a problem',
+    hasOwnAlarm: true,
     // one that an operator put back starts its time again
     sql: (
       s,
@@ -102,6 +103,7 @@ export const progressChecks = checksOf('P5', {
   },
   finding_overdue: {
     holds: 'every open problem has an owner and is not past its due date',
+    hasOwnAlarm: true,
     sql: (s) => `select f.finding_id::text as key,
         f.kind || case when btrim(f.owner) = '' then ' has no owner' else ' of ' || f.owner || ' was due ' || f.due_at end as detail
       from ${s}findings f
@@ -119,6 +121,7 @@ export const progressChecks = checksOf('P5', {
   },
   request_without_finding: {
     holds: 'every overdue fetch is reported as a problem',
+    hasOwnAlarm: true,
     sql: (
       s,
     ) => `select concat_ws('/', f.order_id, f.kind, f.object_id) as key, 'open since ' || f.asked_at || ', not reported' as detail
@@ -130,6 +133,7 @@ export const progressChecks = checksOf('P5', {
   },
   operation_overdue: {
     holds: 'no operation has been due or leased for too long',
+    hasOwnAlarm: true,
     sql: (
       s,
     ) => `select o.operation_id::text as key, o.name || ' to ' || o.destination || ' is ' || o.state || ', due since ' ||

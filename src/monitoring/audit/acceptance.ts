@@ -12,6 +12,7 @@ export function unfinishedSql(s: string): string {
 export const acceptedChecks = checksOf('P1', {
   database_went_back: {
     holds: 'no confirmed commit is lost, or recovery from the loss is complete',
+    hasOwnAlarm: true,
     sql: (s) => `select 'finding:' || finding_id as key,
         'commits lost' || coalesce(' after ' || (evidence ->> 'known_until'), '') as detail
       from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')

@@ -1,5 +1,5 @@
 /** P2: no effect happens twice. P3: what belongs together was committed together. */
-import { schemaGuards } from '../../monitoring/registry/guards.ts'
+import { schemaGuards } from '../registry/guards.ts'
 import { checksOf, type Check } from './checks-of.ts'
 
 function twice(holds: string, table: string, key: readonly string[], where = ''): Check {
