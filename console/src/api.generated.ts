@@ -39,7 +39,7 @@ export const findingLabels = new Map([
   ["delivery_unmatched","delivery by hand without its sale"],
 ])
 export const noteKinds: readonly string[] = ["credit_debt"]
-export const conditionKinds: readonly string[] = ["event_stuck","fetch_overdue","operation_dead","operation_uncertain","source_silent","endpoint_unfit","api_version_differs","thin_events","key_refused","account_unreadable","mirror_differs","order_unreadable","source_removed","price_unsellable","catalogues_compete"]
+export const conditionKinds: readonly string[] = ["event_stuck","fetch_overdue","operation_dead","operation_uncertain","source_silent","endpoint_unfit","api_version_differs","thin_events","key_refused","account_unreadable","audit_failed","mirror_differs","order_unreadable","source_removed","price_unsellable","catalogues_compete"]
 export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }
 interface Requests {
   'GET /acts': {

@@ -80,12 +80,18 @@ row('audit_failed', 'run the audit, and correct the cause', {
   async cause(shop) {
     await shop.buy('ada')
     await shop.deliver()
-    await shop.edit(`update hookledger.ledger_decisions set actor = '' where kind = 'fulfilled'`)
+    await shop.edit(
+      `update hookledger.ledger_decisions set workflow_version = '' where kind = 'fulfilled'`,
+    )
   },
   async follow(problem, shop) {
     const { stdout } = await problem.run(/^audit/)
-    expect(stdout).toMatch(/decision_without_reason: 1 violation.*\n +decision:\d+: no actor/)
-    await shop.edit(`update hookledger.ledger_decisions set actor = 'worker' where actor = ''`)
+    expect(stdout).toMatch(
+      /decision_without_reason: 1 violation.*\n +decision:\d+: no workflow version/,
+    )
+    await shop.edit(
+      `update hookledger.ledger_decisions set workflow_version = '1' where workflow_version = ''`,
+    )
     await shop.pass(hour)
   },
   money: served,

@@ -25,16 +25,18 @@ async function open({ installedHoursAgo = 26, ...setup } = {}) {
     /** Only the audit's own times move. */
     async pass(ms) {
       const earlier = JSON.stringify(await round()).replace(/\d{13}/g, (time) => time - ms)
-      await shop.rows(`update check_rotations set after_order = '${earlier}' where name = 'audit-round'`)
+      await shop.rows(
+        `update check_rotations set after_order = '${earlier}' where name = 'audit-round'`,
+      )
     },
     problems: () =>
       shop.column(
         `select evidence ->> 'check' from findings where kind = 'audit_failed' and state = 'open'`,
       ),
     status: async () => (await diagnoseCauses(shop.parts.database(), shop.parts.config)).report,
-    setActor: (actor) =>
+    setVersion: (version) =>
       shop.rows(`begin; set local session_replication_role = replica;
-        update ledger_decisions set actor = '${actor}' where kind = 'fulfilled'; commit`),
+        update ledger_decisions set workflow_version = '${version}' where kind = 'fulfilled'; commit`),
     /** Only one check reads this table, and it waits until the lock is released. */
     async lockHolds() {
       const client = await shop.pool.connect()
@@ -64,7 +66,10 @@ it('follows the daily run of a cron host, once a day, and finds nothing in a hea
   expect(await shop.round()).toBeUndefined()
 
   await shop.rows(`update reconciliation_runs set started_at = started_at - interval '2 hours'`)
-  expect(await shop.cron()).toMatchObject({ idle: true, reconciliation: { runs: [{ how: 'deep' }] } })
+  expect(await shop.cron()).toMatchObject({
+    idle: true,
+    reconciliation: { runs: [{ how: 'deep' }] },
+  })
   const round = await shop.round()
   expect(round).toEqual({ ...round, ...clean })
   await shop.cron()
@@ -83,7 +88,7 @@ it('runs without reconciliation too, but not for a success page', async () => {
 it('reports a violation that has lasted for an hour, until it is corrected', async () => {
   const shop = await open()
   await shop.play(paid())
-  await shop.setActor('')
+  await shop.setVersion('')
   await shop.cron()
   expect(await shop.problems()).toEqual([])
   await shop.pass(hour)
@@ -91,7 +96,7 @@ it('reports a violation that has lasted for an hour, until it is corrected', asy
   expect(await shop.problems()).toEqual(['decision_without_reason'])
   expect((await shop.status()).causes).toMatchObject([{ name: 'audit_failed' }])
 
-  await shop.setActor('worker')
+  await shop.setVersion('1')
   await shop.pass(hour)
   await shop.cron()
   expect([await shop.problems(), (await shop.round()).nextMs]).toEqual([[], null])
@@ -122,7 +127,7 @@ it('raises no alarm for rows that differ only for a moment, or for broad grants'
 it('ends a check with the budget, and goes on without one that never fits', async () => {
   const shop = await open({ reconcile: false })
   await shop.play(paid())
-  await shop.setActor('')
+  await shop.setVersion('')
   const release = await shop.lockHolds()
   const round = await until(
     async () => {

@@ -1,4 +1,5 @@
 /** `doctor` for a configuration with `createInline`: its options, its connection and its table. */
+import { confirmations } from '../../../monitoring/health/setup/confirmations.ts'
 import { diagnoseOpenTables } from '../../../monitoring/health/setup/open-tables.ts'
 import { createTableSql } from '../../../engine/inbox/inline-table.ts'
 import {
@@ -10,6 +11,7 @@ import {
 import type { Database } from '../../../base/postgres/executor.ts'
 import { advice, fatal, type Diagnosis } from '../../../base/postgres/schema/diagnosis.ts'
 import type { ExitCode } from '../../exit-codes.ts'
+import { confirmationsText } from '../../format/going-live-text.ts'
 import type { Output } from '../../format/output.ts'
 import { joinLines, plural } from '../../format/table.ts'
 
@@ -24,21 +26,25 @@ export async function doctorInline(options: InlineOptions, out: Output): Promise
     )
     return 3
   }
-  const { connected, table } = openInline(options)
+  const { connected, table, environment } = openInline(options)
   const all = await diagnoseTable(connected.database, table).finally(() => connected.close?.())
   all.push(...unreachableInline(options).map(advice))
   const found = all.filter(({ isNote }) => !isNote)
   const notes = all.flatMap(({ isNote, message }) => (isNote ? message : []))
+  const confirm = environment === 'live' ? confirmations['Inline handlers'] : []
   // The fields have the names of the full report, whose notes are in `roles`.
-  out.result({ healthy: found.length === 0, refused, found, roles: notes }, (safe, style) =>
-    joinLines([
-      safe.healthy
-        ? style.good('no problems found')
-        : style.bad(`the setup has ${plural(found.length, 'problem')}`),
-      ...safe.found.map(({ message }) => `${style.warning('look at')} ${message}`),
-      found[0]?.code === 'HKL_SCHEMA_MISSING' && `${createTableSql(table)};`,
-      ...safe.roles.map((line) => `${style.faint('note')} ${line}`),
-    ]),
+  out.result(
+    { healthy: found.length === 0, refused, found, roles: notes, confirm },
+    (safe, style) =>
+      joinLines([
+        safe.healthy
+          ? style.good('no problems found')
+          : style.bad(`the setup has ${plural(found.length, 'problem')}`),
+        ...safe.found.map(({ message }) => `${style.warning('look at')} ${message}`),
+        found[0]?.code === 'HKL_SCHEMA_MISSING' && `${createTableSql(table)};`,
+        ...safe.roles.map((line) => `${style.faint('note')} ${line}`),
+        ...confirmationsText(safe.confirm),
+      ]),
   )
   return found.length === 0 ? 0 : 3
 }

@@ -3,9 +3,12 @@ import type { CommandDef } from 'citty'
 import type { SetupNote } from '../../../library/calls/feature.ts'
 import type { Facts } from '../../../monitoring/health/causes/facts.ts'
 import { checkDatabase, checkSetup } from '../../../monitoring/health/setup/checks.ts'
+import { confirmationsFor } from '../../../monitoring/health/setup/confirmations.ts'
+import { checkGoingLive } from '../../../monitoring/health/setup/going-live.ts'
 import { sourceNeeds, type SourceNeeds } from '../../../monitoring/health/setup/source-needs.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { advice, type Diagnosis } from '../../../base/postgres/schema/diagnosis.ts'
+import { schemaEnvironment } from '../../../base/postgres/schema/migrate.ts'
 import { otherLedgerWarnings } from '../../../base/postgres/schema/other-ledgers.ts'
 import { unreachableHandlers } from '../../../providers/shared/source/unreachable-handlers.ts'
 import { refusedSettings } from '../../refused-settings.ts'
@@ -17,10 +20,11 @@ import { openAnyProject, withConnection, type Parts } from '../../project.ts'
 import { joinLines, plural } from '../../format/table.ts'
 import { diagnoseCauses, type DiagnosisReport } from '../../../monitoring/health/diagnose.ts'
 import { causesText, neverRunText, takingsText } from '../../format/diagnosis-text.ts'
+import { confirmationsText, liveChecksText } from '../../format/going-live-text.ts'
 
 /** The command. */
 export const doctorCommand: CommandDef = command(
-  'Check the setup, server and schema; exit 3 if they have a problem',
+  'Check the setup, server and schema, and what going live needs; exit 3 for a problem',
   {
     verbose: flag(
       'List the event types and key permissions that each source needs, and every note',
@@ -37,7 +41,8 @@ export const doctorCommand: CommandDef = command(
         )
         return 3
       }
-      const report = await examine(db, project.parts, facts)
+      const hasApiBase = Boolean(world.environment.value('STRIPE_API_BASE'))
+      const report = await examine(db, project.parts, facts, hasApiBase)
       const text = (safe: DoctorReport, style: Style): string =>
         doctorText(safe, style, args.verbose === true)
       out.result({ ...report, ...diagnosis }, text)
@@ -52,7 +57,7 @@ export const doctorCommand: CommandDef = command(
 
 type DoctorReport = Awaited<ReturnType<typeof examine>> & DiagnosisReport
 
-async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
+async function examine(db: Database, parts: Parts, facts: Facts | undefined, hasApiBase: boolean) {
   const { config } = parts
   const diagnoses = await checkDatabase(db, config, facts)
   diagnoses.push(...unreachableHandlers(config.handlers, config.sources).map(advice))
@@ -66,8 +71,12 @@ async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
   const problemsOf = (area: SetupNote['area']): string[] =>
     problems.flatMap((each) => (each.area === area ? each.message : []))
   const serious = facts?.findings.flatMap(({ kind, severity }) => (severity === 'high' ? kind : []))
+  const isLive =
+    facts !== undefined && config.environment === 'live' && (await schemaEnvironment(db)) === 'live'
+  const live = isLive ? await checkGoingLive(db, facts, hasApiBase) : []
+  const unready = live.filter(({ status }) => status === 'problem')
   return {
-    healthy: refused.length + open.length + problems.length === 0,
+    healthy: refused.length + open.length + problems.length + unready.length === 0,
     /** The settings with which the app does not start. */
     refused,
     accept_durability: config.acceptDurability ?? null,
@@ -88,6 +97,9 @@ async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
     ].map(({ message }) => message),
     /** They do not change the exit code. */
     warnings: await otherLedgerWarnings(db),
+    /** Both are empty unless the schema is live. */
+    going_live: live,
+    confirm: isLive ? confirmationsFor(config) : [],
   }
 }
 
@@ -111,6 +123,7 @@ function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): str
     ...report.connect,
   ].map((line) => `${style.warning('look at')} ${line}`)
   const fence = report.fence.map((line) => `${breaks('P1')} ${line}`)
+  const unready = report.going_live.filter(({ status }) => status === 'problem')
   const passed =
     report.causes.length > 0
       ? style.warning(
@@ -120,7 +133,7 @@ function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): str
   const verdict = report.healthy
     ? passed
     : style.bad(
-        `the setup has ${plural(report.refused.length + open.length + fence.length + destinations.length, 'problem')}`,
+        `the setup has ${plural(report.refused.length + open.length + fence.length + destinations.length + unready.length, 'problem')}`,
       )
   const notes = report.roles.slice(0, isVerbose ? undefined : mostNotes)
   const more = report.roles.length - notes.length
@@ -145,6 +158,8 @@ function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): str
       style.faint(
         `--verbose lists the event types and key permissions that each source needs${more > 0 ? `, and ${plural(more, 'more note')}` : ''}`,
       ),
+    ...liveChecksText(report.going_live, style),
+    ...confirmationsText(report.confirm),
   ])
 }
 

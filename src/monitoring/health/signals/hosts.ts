@@ -23,7 +23,9 @@ interface Role {
 export interface HostSignals {
   /** `endpoints` is the host's last check of the endpoints for connected accounts. The result of `audit` says what it left unchecked. */
   readonly invocations: Readonly<
-    Partial<Record<'worker' | 'cron' | 'cron_refused' | 'webhook' | 'endpoints' | 'audit', Invocation>>
+    Partial<
+      Record<'worker' | 'cron' | 'cron_refused' | 'webhook' | 'endpoints' | 'audit', Invocation>
+    >
   >
   readonly roles: Readonly<Partial<Record<string, Role>>>
 }

@@ -23,37 +23,10 @@ export async function checkEndpoints(
   source: ConfiguredSourceLike,
   signal: AbortSignal,
 ): Promise<readonly Discrepancy[] | null> {
-  const { records, payments } = source.source
-  if (records?.endpoints === undefined) return null
-  const isReadByApp = (type: string): boolean => {
-    const { plain, workflows = [] } = deps.registry.candidates(source.name, type) ?? {}
-    return plain != null || workflows.some(({ workflow }) => workflow.builtIn === undefined)
-  }
-  const isNeeded = (type: string): boolean =>
-    isReadByApp(type) || payments?.optionalTypes?.includes(type) !== true
-  const handled = [...(deps.registry.types.get(source.name) ?? [])].filter(isNeeded).sort()
-  // Billing and orders read every version.
-  const hasVersion = handled.some(isReadByApp) && !(await isVersionReported(deps, source.name))
-  let problem: EndpointProblem | null
-  try {
-    const endpoints = await records.endpoints(source.account, signal)
-    problem = problemOfEachKind(
-      endpoints,
-      handled,
-      hasVersion ? records : { ...records, apiVersion: undefined },
-    )
-  } catch (error) {
-    // A key that may not read endpoints must not stop the comparison.
-    if (!(error instanceof RecordsError)) throw error
-    if (error instanceof EndpointUnmatched)
-      problem =
-        handled.length === 0
-          ? null
-          : { text: error.message, code: 'unmatched', option: error.option }
-    else if (error instanceof KeyRefused)
-      problem = { text: `the endpoint cannot be checked: ${error.fix}`, code: 'unreadable' }
-    else return null
-  }
+  if (source.source.records?.endpoints === undefined) return null
+  const checksVersion = !(await isVersionReported(deps, source.name))
+  const problem = await readEndpoints(deps.registry, source, checksVersion, signal)
+  if (problem === undefined) return null
   if (problem === null) return []
   const at = await accountSource(deps.db, source, source.account)
   const figures = {
@@ -66,6 +39,44 @@ export async function checkEndpoints(
   }
   const draft = finding('endpoint_unfit', `endpoints:${source.account}`, figures)
   return [discrepancy(draft, { source: at.text, sourceId: at.sourceId })]
+}
+
+/** Null if the endpoints fit. Undefined if the provider does not list them, or did not respond. */
+export async function readEndpoints(
+  registry: CompareDeps['registry'],
+  source: ConfiguredSourceLike,
+  checksVersion: boolean,
+  signal: AbortSignal,
+): Promise<EndpointProblem | null | undefined> {
+  const { records, payments } = source.source
+  if (records?.endpoints === undefined) return undefined
+  const isReadByApp = (type: string): boolean => {
+    const { plain, workflows = [] } = registry.candidates(source.name, type) ?? {}
+    return plain != null || workflows.some(({ workflow }) => workflow.builtIn === undefined)
+  }
+  const isNeeded = (type: string): boolean =>
+    isReadByApp(type) || payments?.optionalTypes?.includes(type) !== true
+  const handled = [...(registry.types.get(source.name) ?? [])].filter(isNeeded).sort()
+  // Billing and orders read every version.
+  const hasVersion = handled.some(isReadByApp) && checksVersion
+  try {
+    const endpoints = await records.endpoints(source.account, signal)
+    return problemOfEachKind(
+      endpoints,
+      handled,
+      hasVersion ? records : { ...records, apiVersion: undefined },
+    )
+  } catch (error) {
+    // A key that may not read endpoints must not stop the comparison.
+    if (!(error instanceof RecordsError)) throw error
+    if (error instanceof EndpointUnmatched)
+      return handled.length === 0
+        ? null
+        : { text: error.message, code: 'unmatched', option: error.option }
+    if (error instanceof KeyRefused)
+      return { text: `the endpoint cannot be checked: ${error.fix}`, code: 'unreadable' }
+    return undefined
+  }
 }
 
 /** One cause gets one finding. */

@@ -60,7 +60,8 @@ export function useDrawnShops() {
     // A change of the replication role discards a connection's plans, so emptying and restoring have their own.
     restorer = database.pool({ max: 1, idleTimeoutMillis: 0, options })
     bench = benchOver(database, pool, { sources: {} })
-    await bench.pool.query(`${clockSql} ${tables}; alter table shop.carts add account text;
+    await bench.pool
+      .query(`${clockSql} ${tables}; alter table shop.carts add account text, add granted boolean default false;
       alter table shop.delivered add items integer, add amiss bigint, add renews boolean`)
   })
   afterAll(() => bench.close())
@@ -120,7 +121,12 @@ class DrawnShop extends Shop {
     return {
       app: 'shop',
       accounts,
-      ...(rows && { rows: 'select * from shop.carts', fetchSale, acceptPaidRows }),
+      ...(rows && {
+        rows: 'select * from shop.carts',
+        columns: { granted: 'granted' },
+        fetchSale,
+        acceptPaidRows,
+      }),
       ...(creates && {
         createsFrom: this.createsFrom,
         creates: (sale) =>
@@ -139,7 +145,9 @@ class DrawnShop extends Shop {
           'insert into shop.delivered (id, sale, items, amiss, renews) values ($1, $2, $3, $4, $5)',
           [order.id, sale?.id, sale?.items.length, String(amiss), sale?.isRenewal],
         )
-        await db.query(`update shop.carts set state = 'paid' where id::text = $1`, [order.id])
+        await db.query(`update shop.carts set state = 'paid', granted = true where id::text = $1`, [
+          order.id,
+        ])
         await outbox.add({
           to: 'mail',
           key: order.id,
@@ -149,7 +157,10 @@ class DrawnShop extends Shop {
       async changed({ db, order }) {
         await orders.changed({ db, order })
         if (order.state === 'refunded' || order.state === 'lost')
-          await db.query(`update shop.carts set state = 'closed' where id::text = $1`, [order.id])
+          await db.query(
+            `update shop.carts set state = 'closed', granted = false where id::text = $1`,
+            [order.id],
+          )
       },
     }
   }

@@ -209,7 +209,7 @@ export class Life {
     if (this.random() < 0.7) return
     if (sale.row && this.drawn.acceptPaidRows && !kinds[sale.kind].needsFetch) {
       const marked = await this.shop.rows(
-        `update shop.carts set state = 'paid' where id::text = $1 and state = 'open' returning id`,
+        `update shop.carts set state = 'paid', granted = true where id::text = $1 and state = 'open' returning id`,
         [sale.row],
       )
       sale.isMarked = marked.length > 0
