@@ -54,8 +54,10 @@ export function afterAttempt(round: AuditRound, outcome: Outcome, nowMs: number)
   const [name = '', ...left] = round.left
   const isLate = 'unchecked' in outcome && outcome.unchecked === 'time'
   if (isLate && round.attempts < mostAttempts) return { ...round, nextMs: nowMs }
-  const { [name]: seen, ...failing } = round.failing
-  const { [name]: _reason, ...unchecked } = round.unchecked
+  const seen = round.failing[name]
+  const [failing, unchecked] = [{ ...round.failing }, { ...round.unchecked }]
+  delete failing[name]
+  delete unchecked[name]
   if ('unchecked' in outcome) unchecked[name] = outcome.unchecked
   else if (outcome.keys.length > 0)
     failing[name] = Object.fromEntries(outcome.keys.map((key) => [key, seen?.[key] ?? nowMs]))
