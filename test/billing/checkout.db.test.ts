@@ -23,7 +23,9 @@ test('checkout, confirm and overview serve a buyer before any webhook', async ()
     line_items: [],
   }
   const { id } = await billing.checkout({ ...request, quantity: 2, params })
-  expect(await billing.confirm({ id, subject: 'ada' })).toEqual({ outcome: 'pending' })
+  const unpaid = { outcome: 'pending', isUnpaid: true }
+  expect(await billing.confirm({ id, subject: 'ada' })).toEqual(unpaid)
+  expect(await billing.confirm({ id, subject: 'eve' })).toEqual({ outcome: 'unknown' })
   const session = stripe.completeSession(id)
   expect(session.metadata).toEqual({ hookledger: 'app:ada', cart: '7' })
   expect(session.customer).not.toBe(params.customer)

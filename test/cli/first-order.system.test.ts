@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import Stripe from 'stripe'
 import { expect, onTestFinished, test } from 'vitest'
+import { barriersOf, overhangOf } from '../support/barriers.ts'
+import { launchBrowser } from '../support/browser.ts'
 import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { withUsersDeadlines } from '../support/deadlines.ts'
@@ -47,7 +49,12 @@ test('init --orders leads to a paid, shipped and refunded order', async () => {
   await open(checkout.url, 'action=pay')
   await shows(store, 'paid paid warehouse: sent')
   await open(checkout.url, 'action=refund')
-  await shows(store, 'refunded closed warehouse: sent')
+  await shows(store, 'refunded refunded (closed) warehouse: sent')
+  await using browser = await launchBrowser()
+  const page = await browser.newPage({ viewport: { width: 360, height: 700 } })
+  await page.goto(store)
+  expect([await barriersOf(page), await overhangOf(page)]).toEqual([[], 0])
+  await page.screenshot({ path: join(cwd, '../store/orders.png'), fullPage: true })
   expect((await open(store, 'id=<b>')).html).toContain('no row with the id &quot;&lt;b&gt;')
 
   const abandoned = await open(store, 'authorize=on')

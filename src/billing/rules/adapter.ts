@@ -160,6 +160,8 @@ export interface CheckoutResult {
   readonly subscription?: string | undefined
   /** Set once it is paid. */
   readonly sale?: Pick<Sale, 'id' | 'record'> | undefined
+  /** True only if the provider says that no payment is made or under way. The billing page then lets the buyer start again. */
+  readonly isUnpaid?: boolean | undefined
 }
 
 /** Something in the provider's account that would make `checkout` or `portal` fail. */

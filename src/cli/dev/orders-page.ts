@@ -164,17 +164,20 @@ async function payments({ double, hookledger, rows }: Desk): Promise<Markup> {
     const status = statusText(
       (id.startsWith('pi_') ? paymentState : checkoutState)(double.ownerOf(id), id),
     )
+    const row = order && (own.get(order)?.state ?? (order === id ? 'not needed' : 'missing'))
+    // `orders.rows` says `closed` for a refunded row and a canceled one alike.
+    const isReturned = row === 'closed' && (state === 'refunded' || state === 'lost')
     return html`<tr>
-      <td>
+      <td data-label="Payment">
         <a href="/c/pay/${id}"
           >${order === undefined ? 'No tag' : order === id ? `Sale …${id.slice(-6)}` : `Order ${order}`}</a
         >
       </td>
-      <td>${amountText(amount, currency)}</td>
-      <td>${status}</td>
-      <td>${order && state}</td>
-      <td>${order && (own.get(order)?.state ?? (order === id ? 'not needed' : 'missing'))}</td>
-      <td>${calls ?? 'none'}</td>
+      <td data-label="Amount">${amountText(amount, currency)}</td>
+      <td data-label="At Stripe">${status}</td>
+      <td data-label="Ledger">${order && state}</td>
+      <td data-label="Your row">${isReturned ? `${state} (closed)` : row}</td>
+      <td data-label="Calls">${calls ?? 'none'}</td>
     </tr>`
   })
   return html`<p>

@@ -2,7 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { html } from 'hono/html'
 import type Stripe from 'stripe'
+import { billingOf } from '../../billing/calls/sellers.ts'
 import { unlimited } from '../../billing/rules/catalogue.ts'
+import { meterNames } from '../../billing/rules/usage/terms.ts'
 import { partsOf, type Hookledger } from '../../hookledger.ts'
 import { checkoutList } from '../../testing/simulators/stripe/pages/hosted-pages.ts'
 import { dateText, priceText } from '../../testing/simulators/stripe/pages/page-text.ts'
@@ -23,15 +25,16 @@ export interface Store {
 /** Renders the page, or starts the checkout or moves the clock as its form requests. */
 export async function storefront(
   double: StripeDouble,
-  { hookledger, source, prices, clock }: Store,
+  store: Store,
   url: URL,
   form: URLSearchParams | null,
 ): Promise<PageResult> {
+  const { hookledger, source, prices, clock } = store
   const { billing } = hookledger
   const subject = (form ?? url.searchParams).get('subject') || 'user:1'
   if (form !== null) {
     const here = `${url.origin}/?subject=${encodeURIComponent(subject)}`
-    if (form.has('days')) await advance(double, hookledger, clock, Number(form.get('days')))
+    if (form.has('days')) await advance(double, store, Number(form.get('days')))
     const product = form.get('product')
     if (product === null) return new URL(here)
     const quantity = Number(form.get('quantity') || 1)
@@ -95,30 +98,49 @@ function clockForm(clock: SharedClock, subject: string): Markup {
     </p>`
 }
 
-function advance(
-  double: StripeDouble,
-  hookledger: Hookledger,
-  clock: SharedClock,
-  days: number,
-): Promise<void> {
-  const settle = async (): Promise<void> => {
-    if (await caughtUp(double, hookledger, 600)) return
-    throw new Error(
-      `The clock stopped on ${dateText(clock.now() / 1000)}, because some events are not processed. Check that their receiver is running, and run "hookledger status".`,
+function advance(double: StripeDouble, store: Store, days: number): Promise<void> {
+  const { hookledger, clock } = store
+  const stopped = (cause: string): Error =>
+    new Error(
+      `The clock stopped on ${dateText(clock.now() / 1000)}, because ${cause}, and run "hookledger status".`,
     )
+  const settle = async (): Promise<void> => {
+    if (!(await caughtUp(double, hookledger, 600)))
+      throw stopped('some events are not processed. Check that their receiver is running')
+    if (!(await within(600, () => isUsageSent(store))))
+      throw stopped('some usage is not sent. Check that a worker is running')
   }
   return clock.advance({ stripe: double, db: partsOf(hookledger).database(), settle }, days)
 }
 
+/** Usage that is still due when the clock passes its period's end would miss the invoice. */
+async function isUsageSent({ hookledger, source }: Store): Promise<boolean> {
+  const parts = partsOf(hookledger)
+  if (meterNames(billingOf(parts.config).catalogue, source).length === 0) return true
+  const db = parts.database()
+  const s = db.schema
+  const unsent = await db.query({
+    text: `select from ${s}usage_periods p where source = $1 and (
+      exists (select from ${s}usage_due where period_id = p.period_id and due_at <= ${s}billing_time())
+      or exists (select from ${s}usage_sends where period_id = p.period_id and state in ('pending', 'sending', 'uncertain')))`,
+    values: [source],
+  })
+  return unsent.length === 0
+}
+
 /** Waits a few seconds for the events of the last click, so that the page shows their result. */
-export async function caughtUp(
+export function caughtUp(
   double: StripeDouble,
   hookledger: Hookledger,
   attempts = 50,
 ): Promise<boolean> {
+  const db = partsOf(hookledger).database()
+  return within(attempts, async () => double.unacknowledged().length === 0 && isWorkedOff(db))
+}
+
+async function within(attempts: number, isDone: () => Promise<boolean>): Promise<boolean> {
   for (let attempt = 0; attempt < attempts; attempt++) {
-    if (double.unacknowledged().length === 0 && (await isWorkedOff(partsOf(hookledger).database())))
-      return true
+    if (await isDone()) return true
     await sleep(100)
   }
   return false

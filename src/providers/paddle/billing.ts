@@ -21,7 +21,16 @@ const started = z.object({
   custom_data: metadata,
   created_at: time,
   subscription_id: optional(id),
+  payments: optional(z.array(z.object({ status: z.string() }))),
 })
+
+/** A transaction stays `ready` until its payment is captured, so every attempt must have failed. */
+function isUnpaid({ status, payments }: z.infer<typeof started>): boolean {
+  return (
+    ['draft', 'ready', 'canceled'].includes(status) &&
+    payments?.every((each) => ['error', 'canceled', 'dropped'].includes(each.status)) === true
+  )
+}
 
 const isProduct = (id: string): boolean => id.startsWith('pro_')
 
@@ -103,10 +112,12 @@ export const paddleBilling: BillingAdapter<RestApi> = {
   async findCheckout(api, id) {
     const found = await find(api, 'transactions', id)
     if (found === undefined) return null
-    const { custom_data, created_at, subscription_id, status } = read(started, found)
+    const transaction = read(started, found)
+    const { custom_data, created_at, subscription_id, status } = transaction
     return {
       tag: custom_data['hookledger'],
       createdAt: created_at,
+      isUnpaid: isUnpaid(transaction),
       subscription: subscription_id,
       sale: status === 'completed' ? { id, record: 'transaction' } : undefined,
     }

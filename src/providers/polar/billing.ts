@@ -169,7 +169,10 @@ export const polarBilling: BillingAdapter<RestApi> = {
   async findCheckout(api, id) {
     const found = await orMissing(api.get(path`/v1/checkouts/${id}`))
     if (found === null) return null
-    const checkout = read(z.object({ metadata, created_at: time }), found)
+    const checkout = read(
+      z.object({ metadata, created_at: time, status: optional(z.string()) }),
+      found,
+    )
     const paid = (
       await allPages(api, pages('order', { checkout_id: id }), ['checkout_id', id])
     ).find((each) => each['paid'])
@@ -177,6 +180,7 @@ export const polarBilling: BillingAdapter<RestApi> = {
     return {
       tag: checkout.metadata['hookledger'],
       createdAt: checkout.created_at,
+      isUnpaid: sale === undefined && ['open', 'expired'].includes(checkout.status ?? ''),
       subscription: sale?.subscription?.id,
       sale: sale && { id: sale.id, record: 'order' },
     }

@@ -34,7 +34,7 @@ export interface BillingSnapshot {
   readonly statement?: Sent<PageStatement> | undefined
   /** All pages that were loaded, and the latest one-time purchases. */
   readonly invoices?: Sent<InvoicePage & { readonly purchases?: readonly Purchase[] }> | undefined
-  /** Set once the buyer has returned from a checkout. */
+  /** Set once the buyer has returned from a checkout, unless the provider says that it is unpaid. */
   readonly checkout?: 'pending' | 'confirmed' | undefined
   /** The error code of each part whose last load failed. */
   readonly errors: { readonly [Name in Part]?: string | undefined }
@@ -98,11 +98,12 @@ export class BillingClientError extends Error {
   }
 }
 
-/** What one period of a quantity costs. Null if that is unknown, as with tiers or a discount. */
+/** What one period of a quantity costs. Null if that is unknown, as with tiers or a discount, or if the quantity is not a whole number. */
 export function totalOf(
   price: Pick<OfferedPrice, 'amount' | 'isBeforeDiscount'>,
   quantity: number,
 ): number | null {
+  if (!Number.isSafeInteger(quantity) || quantity < 0) return null
   return price.amount === null || price.isBeforeDiscount ? null : price.amount * quantity
 }
 
@@ -338,14 +339,16 @@ class Store {
     const needs = (name: keyof Needs): boolean => [...this.#listeners.values()].some((o) => o[name])
     for (const part of ['statement', 'invoices'] as const)
       if (needs(part) && (this.#newest[part] === undefined || errors[part]))
-        void this.load(part).catch(() => {})
+        // A repeated failure already has its poll.
+        void this.load(part).catch(() => errors[part] ?? this.#poll())
   }
 
   async #confirm(): Promise<boolean> {
     const result = await this.send<Confirmation>('confirm', { id: savedCheckout()?.id }).catch(
       () => {},
     )
-    if (result?.outcome === 'unknown') this.#set({ checkout: undefined })
+    if (result?.outcome === 'unknown' || (result?.outcome === 'pending' && result.isUnpaid))
+      this.#set({ checkout: undefined })
     return result?.outcome === 'decided' && result.state !== 'pending'
   }
 
@@ -359,7 +362,8 @@ class Store {
       account?.can.pay ||
       account?.topUps.some(({ state }) => state === 'buying') ||
       errors.account ||
-      errors.offers
+      errors.offers ||
+      Object.values(errors).includes('HKL_BUYER_RATE_LIMITED')
     if (!isWaiting || this.#listeners.size === 0) this.#polls = 0
     else this.#timer = setTimeout(() => this.refresh(), Math.min(1000 * 2 ** this.#polls++, 60_000))
   }

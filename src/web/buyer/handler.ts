@@ -64,8 +64,8 @@ const limits = { bodyBytes: 4096, requestTimeoutMs: deadlines.request }
  *   has a plan or has no customer.
  * - 422 means that `refuse` returned a message, the product cannot replace the plan, the promotion
  *   code is not valid, or the provider cannot make the change.
- * - 429 is for over 20 requests a minute that can reach the provider, per subject and process, or
- *   too many promotion codes.
+ * - 429 is for too many promotion codes, or too many requests that can reach the provider. In each
+ *   process, a subject may make 30 at once, and then 20 a minute.
  * - 502 and 503 mean that the provider refused or is unavailable. Your log has its reason.
  *
  * The amount due for a new interval grows as the unused time shrinks. If it has grown by a cent since

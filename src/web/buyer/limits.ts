@@ -2,42 +2,48 @@
 import { minuteMs } from '../../base/core/durations.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 
-const perMinute = 20
+/** An action on the page takes four requests: its quote, itself, the statement and the invoices. */
+const burst = 30
+const gapMs = minuteMs / 20
 const failureMs = 5000
 
 const codeWindowMs = 60 * minuteMs
 const codesPerWindow = 5
 
-/** Returns a function that gives a subject's state in its present window of time. */
-function windowed<State>(lengthMs: number, start: () => State): (subject: string) => State {
-  // A Map keeps its insertion order, so the windows that have ended come first.
-  const windows = new Map<string, { readonly ends: number; readonly state: State }>()
+/**
+ * Returns a function that counts a subject's request, and throws HKL_BUYER_RATE_LIMITED beyond the limit. A subject
+ * has `burst` requests, and gets one back every `gapMs`. A refused request costs nothing.
+ */
+export function createRateLimit(clock: () => number = Date.now): (subject: string) => void {
+  // When each subject has all its requests back. Those that have been idle the longest come first.
+  const rested = new Map<string, number>()
   return (subject) => {
-    const now = Date.now()
-    for (const [name, { ends }] of windows) {
-      if (ends > now) break
-      windows.delete(name)
+    const now = clock()
+    for (const [name, at] of rested) {
+      if (at > now) break
+      rested.delete(name)
     }
-    const window = windows.get(subject) ?? { ends: now + lengthMs, state: start() }
-    windows.set(subject, window)
-    return window.state
-  }
-}
-
-/** Returns a function that counts a subject's request, and throws HKL_BUYER_RATE_LIMITED beyond the limit. */
-export function createRateLimit(): (subject: string) => void {
-  const windowOf = windowed(minuteMs, () => ({ count: 0 }))
-  return (subject) => {
-    if (++windowOf(subject).count > perMinute)
+    const at = Math.max(now, rested.get(subject) ?? 0) + gapMs
+    if (at > now + burst * gapMs)
       throw new HookledgerError('HKL_BUYER_RATE_LIMITED', 'too many requests: wait a minute')
+    rested.delete(subject)
+    rested.set(subject, at)
   }
 }
 
 /** The same for promotion codes. Each counts once, because a change repeats the code of its quote. */
 export function createGuessLimit(): (subject: string, code: string) => void {
-  const windowOf = windowed(codeWindowMs, () => new Set<string>())
+  // A Map keeps its insertion order, so the windows that have ended come first.
+  const windows = new Map<string, { readonly ends: number; readonly tried: Set<string> }>()
   return (subject, code) => {
-    const tried = windowOf(subject)
+    const now = Date.now()
+    for (const [name, { ends }] of windows) {
+      if (ends > now) break
+      windows.delete(name)
+    }
+    const window = windows.get(subject) ?? { ends: now + codeWindowMs, tried: new Set() }
+    windows.set(subject, window)
+    const { tried } = window
     if (tried.size >= codesPerWindow && !tried.has(code))
       throw new HookledgerError('HKL_BUYER_RATE_LIMITED', 'too many promotion codes: wait an hour')
     tried.add(code)

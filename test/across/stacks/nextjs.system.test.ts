@@ -178,6 +178,20 @@ async function startBuild(cwd: string, command: string[]) {
 
 type App = Awaited<ReturnType<typeof startBuild>>
 
+/** What a visitor chooses on the pricing page is still chosen after the sign-in. */
+async function expectChoiceToSurvive({ url }: App) {
+  await using page = await browser.newPage()
+  await page.goto(url)
+  const pro = page.getByRole('form', { name: 'Pro' })
+  await page.getByRole('radio', { name: /^Yearly/ }).check()
+  await pro.getByLabel('Seats').fill('3')
+  await pro.getByLabel('Archive').check()
+  await pro.getByRole('link').click()
+  await pro.getByRole('button').click()
+  await page.getByRole('button', { name: 'Decline' }).waitFor()
+  expect(await page.locator('main').innerText()).toMatch(/3 × pro.*a year.*1 × archive.*a year/s)
+}
+
 /** Buys a pack, spends and is refunded. Every event arrives at least twice. */
 async function expectPackToWork({ url, cron, events, deliver, settle, clock, advance }: App) {
   // The first of a month, so that no allowance ends during the test.
@@ -283,7 +297,7 @@ async function expectSubscriptionToWork({ url, double, settle, advance }: App) {
   await agree(/next charge is \$570\.00 on Mar 30/)
   await see('Your next charge is $570.00 on Mar 30')
 
-  // A buyer may ask the provider 20 times a minute, and no person clicks this fast.
+  // A buyer gets 20 requests to the provider back in a minute, and no person clicks this fast.
   await sleep(60_000)
   const { customer } = double.all('subscription')[0]
   double.setCard(customer, 'authenticates')
@@ -417,6 +431,7 @@ it('works as a standalone Turbopack build, away from the project', async () => {
   await expectSubscriptionToWork(app)
   await expectUsageToWork(app)
   await expectTopUpToWork(app)
+  await expectChoiceToSurvive(app)
   await expectMerchantsApart(app)
 }, 600_000)
 

@@ -53,7 +53,7 @@ async function serve(options = {}, billing = {}) {
     }),
   )
   const shop = await open({ pageUrl: `${server.url}/billing`, ...options }, billing)
-  const page = await browser.newPage({ viewport: { width: 390, height: 800 } })
+  const page = await browser.newPage({ viewport: { width: 360, height: 700 } })
   const thrown = []
   page.on('pageerror', (error) => thrown.push(error))
   onTestFinished(async () => {
@@ -88,6 +88,17 @@ async function serve(options = {}, billing = {}) {
     see,
     visit,
     inspect,
+    /** Waits until the focus is on this text, and the text is on the screen. */
+    focusShows: (text) =>
+      expect
+        .poll(() =>
+          page.evaluate(`{
+            const focused = document.activeElement
+            const { top, bottom } = focused.getBoundingClientRect()
+            focused !== document.body && top >= 0 && bottom <= innerHeight ? focused.innerText : ''
+          }`),
+        )
+        .toMatch(text),
     button: (name) => page.getByRole('button', { name }),
   }
 }
@@ -154,17 +165,28 @@ it('leads a visitor to a plan, and explains credits and a partial refund', async
     { products: { ...products, plus }, free },
   )
   const inspectBoth = async (name) => {
-    for (const width of [390, 1280]) {
+    for (const width of [360, 1280]) {
       await page.setViewportSize({ width, height: 800 })
       await inspect(`${name}-${width}`)
     }
   }
   await visit('', /Save 16%.*Start for free.*\$10 \/ month.*Contact us/s, '?public')
   await inspectBoth('public')
-  await page.getByLabel('Yearly').check()
+  await page.getByLabel('Seats').fill('1.5')
+  await see(/Enter a whole number from 1 to 50/)
+  expect(await page.locator('main').innerText()).not.toContain('1.5 seats')
+  await page.getByRole('link', { name: 'free trial' }).click()
+  expect(await page.getByLabel('Seats').evaluate((field) => field.matches(':focus'))).toBe(true)
   await page.getByLabel('Seats').fill('4')
+  await page.getByLabel('Servers').fill('2')
+  await page.getByLabel('Yearly').check()
   const link = await page.getByRole('link', { name: 'free trial' }).getAttribute('href')
   await visit('ada', /\$1,200\.00 for 4 seats/, new URL(link).search)
+  expect(await page.getByLabel('Servers').inputValue()).toBe('2')
+  await visit('eve', /100 of 100 tokens left\s+Resets on/)
+  await button('Buy Pack').click()
+  await button(/^Pay$/).click()
+  await see(/600 of 600 tokens left\s+100 of them reset on/)
   stripe.refund({ ...store.paymentOf(await subscribe('ada')), amount: 750 })
   await store.deliver()
   await visit('ada', /Resets on.*Paid, \$7\.50 refunded/s, '?public')
@@ -208,7 +230,7 @@ it('charges once for a double click and a lost response, and works by keyboard',
   await button('Cancel plan').press('Enter')
   await see(/Your access ends/)
   await inspect('cancel-dialog')
-  for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key)
+  for (const key of ['Tab', 'Tab', 'Tab', 'Enter']) await page.keyboard.press(key)
   await see(/Your plan ends on/)
 })
 
@@ -227,7 +249,8 @@ it('confirms a checkout without its webhook, and shows a name as text', async ()
 })
 
 it('charges nothing, and says why, if the plan changed while the dialog was open', async () => {
-  const { subscribe, visit, see, button, billing, charges } = await serve()
+  const { subscribe, visit, see, button, billing, charges, page, focusShows, inspect } =
+    await serve()
   await subscribe('ada')
   await visit('ada', /2 seats/)
   await button('Upgrade to Scale').click()
@@ -235,7 +258,99 @@ it('charges nothing, and says why, if the plan changed while the dialog was open
   await billing.cancel({ subject: 'ada', key: 'other tab' })
   await button('Confirm and pay').click()
   await see(/Your plan ends on.*Please review it again/s)
+  await focusShows(/Due today.*withdraws your cancellation/s)
+  await inspect('outdated-dialog')
+  await page.keyboard.press('Escape')
+  await focusShows(/Please review it again/)
+
+  // Without a quote there are no new terms to show.
+  await button('Resume plan').click()
+  await billing.resume({ subject: 'ada', key: 'third tab' })
+  await button(/^Confirm$/).click()
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+  await focusShows(/Please review it again/)
   expect(charges('ada')).toEqual([6000])
+
+  // The title still holds, although the other tab has added a server.
+  await page.getByLabel('Seats').fill('5')
+  await button('Review change').click()
+  await see(/Due today/)
+  await billing.change({ subject: 'ada', key: 'fourth tab', addOns: { servers: 1 } })
+  await button('Confirm and pay').click()
+  await focusShows(/because it reduces an add-on.*Due today\s+\$0\.00/s)
+  await button(/^Confirm$/).click()
+  await see(/Your plan changes to Plus \(5 seats, monthly\)/)
+
+  // New terms are never for another team.
+  await subscribe('bob')
+  await button('Upgrade to Scale').click()
+  await see(/Due today/)
+  await page.context().addCookies([{ name: 'who', value: 'bob', url: new URL(page.url()).origin }])
+  await button(/^Confirm/).click()
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+  await see(/Current plan.*Invoices/s)
+  expect(charges('bob')).toEqual([6000])
+})
+
+it('confirms five actions in a row by keyboard, and says why an upgrade waits', async () => {
+  const { subscribe, visit, see, button, page, focusShows, inspect } = await serve()
+  const refused = []
+  page.on('response', (response) => response.status() === 429 && refused.push(response.url()))
+  async function agree(opener, terms, done) {
+    await button(opener).press('Enter')
+    await see(terms)
+    await page.getByRole('dialog').getByRole('button').last().press('Enter')
+    await focusShows(done)
+    await see(/Current plan.*Invoices\s+Date/s)
+  }
+  await subscribe('ada', { price: 'plus_yearly' })
+  await visit('ada', /Upgrade to Scale/)
+  await agree('Upgrade to Scale', /shorter billing period.*Due today/s, /change is confirmed/)
+  await inspect('confirmed')
+  await agree('Keep my plan', /Nothing is due/, /withdrawn the change/)
+  await agree('Cancel plan', /Your access ends/, /cancellation is confirmed/)
+  await agree('Resume plan', /Nothing is due/, /resumed your plan/)
+  await page.getByLabel('Seats').fill('3')
+  await agree('Review change', /Confirm and pay/, /change is confirmed/)
+  await page.getByRole('switch').press('Space')
+  await button(/^Confirm$/).press('Enter')
+  await focusShows(/turned on top-up/)
+  expect(refused).toEqual([])
+
+  // What the limit has refused loads by itself afterwards.
+  const limited = { status: 429, json: { code: 'HKL_BUYER_RATE_LIMITED' } }
+  await page.route('**/invoices', (route) => route.fulfill(limited), { times: 1 })
+  await visit('ada', /Invoices\s+Date/)
+})
+
+it('sells again after an unpaid checkout, but not while a payment may be under way', async () => {
+  const { visit, see, button, page, stripe, outage } = await serve()
+  async function start(name) {
+    await button(name).click()
+    await button('Decline').waitFor()
+    return page.url().split('/').at(-1)
+  }
+  const comeBack = (text) => visit('ada', text, '?checkout=returned')
+  await visit('ada', /Buy Pack/)
+  const first = await start('Start 14-day')
+  await comeBack(/Buy Pack/)
+  await page.getByLabel('Seats').fill('2')
+  const second = await start('Start 14-day')
+  expect(stripe.find('checkout.session', first).status).toBe('expired')
+
+  // The buyer pays in another tab, and no webhook has arrived.
+  await comeBack(/Buy Pack/)
+  await expect.poll(() => button('Choose Base').isEnabled()).toBe(true)
+  stripe.completeSession(second)
+  await button('Choose Base').click()
+  await see(/You already have a plan/)
+
+  stripe.completeSession(await start('Buy Pack'), { outcome: 'unpaid' })
+  await comeBack(/We are confirming your purchase/)
+  expect(await button('Buy Pack').isDisabled()).toBe(true)
+  outage()
+  await comeBack(/We are confirming your purchase/)
+  expect(await button('Buy Pack').isDisabled()).toBe(true)
 })
 
 it('states agreed terms, limits per seat and a charge without a preview correctly', async () => {

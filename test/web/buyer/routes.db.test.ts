@@ -303,8 +303,8 @@ it('restarts a stopped top-up when the buyer switches it on', async () => {
 
 it("limits a subject's provider requests, and withholds the provider's words", async () => {
   const { ask, post, enter, outage } = await open()
-  for (let count = 0; count < 20; count++) expect((await ask('bob', 'invoices')).status).toBe(200)
-  expect((await ask('bob', 'statement')).status).toBe(429)
+  const asked = await Promise.all(Array.from({ length: 50 }, () => ask('bob', 'invoices')))
+  expect(new Set(asked.map(({ status }) => status))).toEqual(new Set([200, 429]))
   expect((await ask('bob', 'account')).status).toBe(200)
   await enter.past_due('ada')
   expect((await post('ada', 'quote', bodies.quote)).body.refusal).toEqual({ code: 'unpaid' })

@@ -1,7 +1,8 @@
 import { redirect } from 'next/navigation'
 import { ensureAccount } from '@/lib/session'
 
-export async function GET() {
+export async function GET(request: Request) {
   await ensureAccount()
-  redirect('/billing')
+  // The query holds what the visitor chose on the pricing page.
+  redirect(`/billing${new URL(request.url).search}`)
 }

@@ -372,6 +372,7 @@ async function confirmOrders(
   const present = await presentSubjects(db, db, [subject, tag.subject ?? subject])
   if (tag.isForeign || present.get(subject) !== present.get(tag.subject ?? subject))
     return { outcome: 'unknown' }
+  if (found.isUnpaid === true) return { outcome: 'pending', isUnpaid: true }
   const results: Confirmation[] = []
   const add = async (of: OrderKind, kind: string, id: string): Promise<void> => {
     const order = billingOrderId(seller.provider, of, id)

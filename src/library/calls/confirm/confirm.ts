@@ -45,7 +45,11 @@ export type Confirmation =
       readonly entitlements: readonly CurrentEntitlement[]
     }
   /** Not yet: the provider did not answer in time, or what it said could not be decided at once. */
-  | { readonly outcome: 'pending' }
+  | {
+      readonly outcome: 'pending'
+      /** From `billing.confirm`: the buyer has not paid the checkout, and no payment is under way. */
+      readonly isUnpaid?: true
+    }
   /** Nothing that this subject may know about this order. */
   | { readonly outcome: 'unknown' }
 

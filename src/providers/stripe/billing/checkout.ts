@@ -261,6 +261,7 @@ export async function findCheckout(api: Stripe, id: string): Promise<CheckoutRes
   return {
     tag: session.metadata?.['hookledger'],
     createdAt: timeIn({ ...session }, 'created'),
+    isUnpaid: session.status === 'open',
     subscription: (isPaid && idOf(session.subscription)) || undefined,
     sale:
       isPaid && sale !== null

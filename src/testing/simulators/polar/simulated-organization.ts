@@ -110,6 +110,7 @@ export class SimulatedOrganization extends SimulatedOrders {
   ): SimulatedSale {
     const free = hasDiscount || trial_end !== null
     const checkout = this.get<{ products: [string] }>('checkouts', checkout_id)
+    checkout['status'] = 'succeeded'
     // Polar has one customer per address, whoever opened the checkout.
     const known = this.customerWith(checkout['customer_email'])
     const { products, seats, metadata, customer_id = known?.id ?? `c${checkout_id}` } = checkout

@@ -166,7 +166,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
         throw rejection('member_id', 'member_id is required for team customers.')
       return { customer_portal_url: `https://portal.example/${String(member_id ?? customer_id)}` }
     }
-    const made = this.add(list, { ...body, url: 'https://checkout.example.test/polar' })
+    const url = 'https://checkout.example.test/polar'
+    const made = this.add(list, { ...body, url, ...(list === 'checkouts' && { status: 'open' }) })
     if (body['owner']) this.add('members', { customer_id: made.id, role: 'owner' })
     if (typeof success_url !== 'string') return made
     return Object.assign(made, { success_url: success_url.replaceAll('{CHECKOUT_ID}', made.id) })

@@ -35,6 +35,29 @@ it('sells to one subject through three providers, with confirmation and portal',
   expect(await shop.settle()).toEqual({ access: ['monthly', 'once'], tokens: 300 })
 })
 
+it('calls a checkout unpaid only while no payment is under way', async () => {
+  const sellers = await allSellers()
+  const shop = await sellerShop(sellers)
+  const attempts = (...statuses) => ({ payments: statuses.map((status) => ({ status })) })
+  for (const [source, list, fields, isUnpaid] of [
+    ['paddle', 'transactions', {}, true],
+    ['paddle', 'transactions', attempts('error', 'dropped'), true],
+    ['paddle', 'transactions', attempts('error', 'authorized')],
+    ['paddle', 'transactions', attempts('pending_no_action_required')],
+    ['paddle', 'transactions', { status: 'paid' }],
+    ['polar', 'checkouts', {}, true],
+    ['polar', 'checkouts', { status: 'confirmed' }],
+    ['lemon'],
+  ]) {
+    const { id } = await shop.checkout(source, 'once', { customer_email: 'ada@example.com' })
+    if (list) Object.assign(sellers[source].get(list, id), fields)
+    expect(
+      await shop.billing.confirm({ id, source, subject: 'user:42' }),
+      JSON.stringify([source, fields]),
+    ).toEqual({ outcome: 'pending', isUnpaid })
+  }
+})
+
 it.each([
   ['once', 'paid', false],
   ['monthly', 'active', true],

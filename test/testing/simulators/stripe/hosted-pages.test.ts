@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { priceText } from '../../../../src/testing/simulators/stripe/pages/page-text.ts'
 import { serveWithClient, type ServedClient } from './stripe-client.ts'
 
 let served: ServedClient
@@ -48,6 +49,26 @@ test('refunds and disputes the latest payment of a subscription', async () => {
   expect(await textAfter('loseDispute')).toContain('dispute lost')
   expect(await textAfter('winDispute')).toContain('dispute won')
   expect(await textAfter('cancel')).toContain('subscription canceled')
+})
+
+test('says that a checkout has expired, and does not lead to its success page', async () => {
+  served.double.expireSession(session.id)
+  const page = await (await fetch(session.url!)).text()
+  expect(page).toMatch(/Expired.*nothing was charged/s)
+  expect(page).not.toContain('?paid=')
+  expect(await textAfter('pay')).toContain('because it has expired')
+})
+
+test.each([
+  [{ unitAmount: 900, intervalCount: 3 }, '9.00 USD every 3 months'],
+  [{ unitAmount: 2, metered: true }, '0.02 USD per unit, billed every month'],
+  [{ unitAmount: 0.5, metered: true }, '0.05 USD per 10 units, billed every month'],
+  [
+    { tiers: [{ upTo: 5, unitAmount: 0, flatAmount: 1000 }, { unitAmount: 300 }] },
+    '10.00 USD up to 5, then 3.00 USD per unit, billed every month',
+  ],
+])('writes the price %j', (input, text) => {
+  expect(priceText(served.double.createPrice({ interval: 'month', ...input }))).toBe(text)
 })
 
 test('explains bad input and changes nothing', async () => {

@@ -39,8 +39,15 @@ function Balance({ account, credit }: { account: Account; credit: string }) {
   const [balance = 0, frozen] = [account.balances[credit], account.frozen[credit]]
   const { total = 0, expiring = 0, expiresAt, refillsAt } = account.credits[credit] ?? {}
   const [expires, refills] = [expiresAt && date(expiresAt), refillsAt && date(refillsAt)]
+  // Other credits, such as a pack's, can outlast the reset.
+  const resetting = expires === refills ? expiring : 0
   const notes = [
-    refills && (expires === refills ? texts.resets : texts.refills)(refills),
+    refills &&
+      (resetting === 0
+        ? texts.refills(refills)
+        : resetting < balance
+          ? texts.partResets(resetting, refills)
+          : texts.resets(refills)),
     expires && expires !== refills && expiring && texts.expires(expiring, expires),
     balance < 0 && texts.debt,
     frozen && texts.frozen(frozen),
@@ -78,6 +85,7 @@ function TopUp({ account, product }: { account: Account; product: string }) {
       : ask({
           title: texts.turnOn,
           text: `${terms} ${texts.topUpNow}`,
+          done: texts.done.topUp,
           act: async ({ revision }) =>
             void (await client.topUp({ product, on: true, amount: cost.amount, revision })),
         })

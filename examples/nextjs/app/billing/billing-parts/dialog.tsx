@@ -1,92 +1,157 @@
 /** The dialog in which the buyer agrees to an action and its terms. */
 import type { BillingClientError, Choice } from 'hookledger/client'
-import { useEffect, useId, useRef, useState, type ReactNode } from 'react'
+import { useContext, useEffect, useId, useRef, useState, type ReactNode } from 'react'
 import { date, money } from './format'
 import { client, useNames, type Account } from './state'
 import { texts } from './texts'
-import { Leave, leave, Note, useRun } from './ui'
+import { Announce, Leave, leave, Note, useRun, type Outcome } from './ui'
 
 type Quote = Awaited<ReturnType<typeof client.quote>>
 type Action = Awaited<ReturnType<typeof client.change>>
 
-/** What a dialog asks before an action. */
+/** What a dialog asks before an action. Its functions get the account as it is when the terms are shown. */
 export interface Question {
   title: string
   text?: string
-  quoted?: Choice | { cancel: true }
-  act(agreed: {
-    revision?: string | undefined
-    dueNow: number | null
-    dueNext: number | null
-    promotionCode?: string | undefined
-    feedback: string
-  }): Promise<Action | void>
+  /** The confirmation afterwards. */
+  done: string
+  quoted?(account: Account): Choice | { cancel: true }
+  /** Why a change would wait for the period's end. */
+  cause?(account: Account): string
+  act(
+    agreed: {
+      revision: string
+      dueNow: number | null
+      dueNext: number | null
+      promotionCode?: string | undefined
+      feedback: string
+    },
+    account: Account,
+  ): Promise<Action | void>
 }
 
 export const cancellation: Question = {
   title: texts.cancelTitle,
-  quoted: { cancel: true },
+  done: texts.done.cancel,
+  quoted: () => ({ cancel: true }),
   act: ({ revision, feedback }) => client.cancel({ revision, feedback }),
 }
 
 export function useQuestion(): [(question: Question) => void, ReactNode] {
-  const [question, ask] = useState<Question>()
-  return [ask, question && <Confirmation {...question} onClose={() => ask(undefined)} />]
+  const [asked, setAsked] = useState<{ question: Question; opened: Account }>()
+  const ask = (question: Question) => {
+    const { account } = client.snapshot()
+    if (account) setAsked({ question, opened: account })
+  }
+  return [ask, asked && <Confirmation {...asked} onClose={() => setAsked(undefined)} />]
 }
 
-function Confirmation({ title, text, quoted, act, onClose }: Question & { onClose(): void }) {
-  // The buyer agrees on the account as it was when the dialog opened.
-  const [{ account, statement }] = useState(client.snapshot)
-  const revision = account?.revision
-  const [quote, setQuote] = useState<Quote & { promotionCode?: string | undefined }>()
+const isStale = (failure: unknown) => (failure as BillingClientError).code === 'HKL_BUYER_STALE'
+const outdated: Outcome = { text: texts.outdated, tone: 'bad' }
+
+/** The terms on show, and the account that they are for. The buyer agrees to nothing else. */
+function useTerms(
+  { quoted, act, done }: Question,
+  opened: Account,
+  close: (outcome?: Outcome) => void,
+) {
+  const [{ account, quote, promotionCode }, show] = useState<{
+    account: Account
+    quote?: Quote | undefined
+    promotionCode?: string | undefined
+  }>({ account: opened })
+  const fetchQuote = async (account: Account, promotionCode?: string) => {
+    const { revision } = account
+    const quote = quoted && (await client.quote({ ...quoted(account), promotionCode, revision }))
+    if (quote?.refusal) throw quote.refusal
+    show({ account, quote, promotionCode })
+  }
+  /** After a change elsewhere, it asks again with new terms. It gives up without a quote, or on another subscription. */
+  const orAskAgain = (work: Promise<void>, code?: string) =>
+    work.catch(async (failure: unknown) => {
+      if (!isStale(failure)) throw failure
+      show({ account })
+      const present = await client.account()
+      if (!quoted || !present || present.plan?.order !== opened.plan?.order) return close(outdated)
+      await fetchQuote(present, code).catch((again: unknown) => {
+        if (!isStale(again)) throw again
+        close(outdated)
+      })
+      throw failure
+    })
+  const agree = async (feedback: string) => {
+    const amounts = { dueNow: quote?.dueNow ?? null, dueNext: quote?.next?.amount ?? null }
+    const { revision } = account
+    const result = await act({ ...amounts, revision, promotionCode, feedback }, account)
+    if (result?.status === 'refused') throw result
+    if (result?.status === 'pending') return close({ text: texts.done.pending })
+    if (result?.status !== 'needs_payment') return close({ text: done, tone: 'good' })
+    close()
+    leave(result)
+  }
+  return {
+    account,
+    quote,
+    load: (code?: string) => orAskAgain(fetchQuote(account, code), code),
+    confirm: (feedback: string) => orAskAgain(agree(feedback), promotionCode),
+  }
+}
+
+function Confirmation({
+  question,
+  opened,
+  onClose,
+}: {
+  question: Question
+  opened: Account
+  onClose(): void
+}) {
+  const { title, text, quoted, cause } = question
+  const [{ statement }] = useState(client.snapshot)
   const [feedback, setFeedback] = useState('')
   const { run, error, code, isBusy } = useRun()
+  const announce = useContext(Announce)
   const dialog = useRef<HTMLDialogElement>(null)
+  const terms = useRef<HTMLDivElement>(null)
   const heading = useId()
-  const isCancel = quoted !== undefined && 'cancel' in quoted
-  const fetchQuote = async (promotionCode?: string) => {
-    const fetched = quoted && (await client.quote({ ...quoted, promotionCode, revision }))
-    if (fetched?.refusal) throw fetched.refusal
-    setQuote(fetched && { ...fetched, promotionCode })
-  }
+  const isCancel = question === cancellation
+  const { account, quote, load, confirm } = useTerms(question, opened, (outcome) => {
+    dialog.current?.close('finished')
+    if (outcome) announce({ ...outcome })
+  })
   useEffect(() => {
     if (dialog.current?.open) return
     dialog.current?.showModal()
-    void run(fetchQuote)
+    terms.current?.focus()
+    void run(load)
     // eslint-disable-next-line react-hooks/exhaustive-deps -- It runs once, when the dialog opens.
   }, [])
-  const confirm = async () => {
-    const { dueNow = null, next, promotionCode } = quote ?? {}
-    const dueNext = next?.amount ?? null
-    const result = await act({ revision, dueNow, dueNext, promotionCode, feedback }).catch(
-      async (failure: BillingClientError) => {
-        if (failure.code === 'HKL_BUYER_STALE') {
-          setQuote(undefined)
-          await fetchQuote(promotionCode)
-        }
-        throw failure
-      },
-    )
-    if (result?.status === 'refused') throw result
-    dialog.current?.close()
-    if (result?.status === 'needs_payment') leave(result)
+  // The button is disabled while new terms load, which would drop the focus.
+  useEffect(() => {
+    if (code === 'HKL_BUYER_STALE' || (code && !quote)) terms.current?.focus()
+  }, [code, quote])
+  const closed = () => {
+    const hasChanged = client.snapshot().account?.revision !== opened.revision
+    if (hasChanged && !dialog.current?.returnValue) announce({ ...outdated })
+    onClose()
   }
   return (
     <dialog
       ref={dialog}
       aria-labelledby={heading}
-      onClose={onClose}
+      onClose={closed}
       onCancel={(event) => isBusy && event.preventDefault()}
     >
       <div className="hl-card">
         <h2 id={heading}>{title}</h2>
-        <div className="hl-terms" aria-live="polite">
+        <div ref={terms} className="hl-terms" aria-live="polite" tabIndex={-1}>
           {text && <p>{text}</p>}
           {quoted && !quote && !error && <p>{texts.loading}</p>}
-          {quote && account && <Terms quote={quote} account={account} isCancel={isCancel} />}
+          {cause && quote?.when === 'period_end' && <p>{texts.waits(cause(account))}</p>}
+          {quote && <Terms quote={quote} account={account} isCancel={isCancel} />}
         </div>
         {statement?.takesPromotionCode && !isCancel && quote?.when === 'now' && (
-          <CodeField apply={(typed) => run(() => fetchQuote(typed || undefined))} />
+          <CodeField apply={(typed) => run(() => load(typed || undefined))} />
         )}
         {isCancel && (
           <label>
@@ -121,7 +186,7 @@ function Confirmation({ title, text, quoted, act, onClose }: Question & { onClos
             className="hl-primary"
             disabled={quoted && !quote}
             aria-busy={isBusy}
-            onClick={() => run(confirm)}
+            onClick={() => run(() => confirm(feedback))}
           >
             {isCancel
               ? texts.cancel

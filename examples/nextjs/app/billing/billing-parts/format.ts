@@ -21,6 +21,13 @@ export function periodOf(of: { interval: string | null; intervalCount: number | 
   return (of.intervalCount ?? 1) > 1 ? `${of.intervalCount} ${of.interval}s` : (of.interval ?? '')
 }
 
+/** Roughly, for comparing two periods. */
+export function daysOf(of: Parameters<typeof periodOf>[0]): number {
+  return (
+    ({ day: 1, week: 7, month: 30, year: 360 }[of.interval ?? ''] ?? 0) * (of.intervalCount ?? 1)
+  )
+}
+
 /** A unit of usage can cost a fraction of a cent. */
 export function money(amount: number, of: { currency: string; exponent: number }, isShort = false) {
   return (amount / 10 ** of.exponent).toLocaleString(locale, {

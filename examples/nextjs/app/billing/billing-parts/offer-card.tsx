@@ -3,13 +3,14 @@ import { totalOf, type Choice } from 'hookledger/client'
 import { useContext, useState } from 'react'
 import { Features, Heading, priceLine, PriceTag, tiersOf } from './card-content'
 import { cancellation, type Question } from './dialog'
-import { money, periodOf, shortMoney } from './format'
+import { daysOf, money, periodOf, shortMoney } from './format'
 import {
   carried,
   client,
   Copy,
   useBilling,
   useNames,
+  type Account,
   type Offer,
   type Price,
   type Shelf,
@@ -23,6 +24,11 @@ interface CardProps {
   ask(question: Question): void
 }
 
+type Plan = Account['plan'] | undefined
+
+const unitsIn = (plan: Plan, product: string) =>
+  plan?.items.find((each) => each.product === product)?.quantity ?? 0
+
 /** What the buyer has picked on a card. It starts from what the plan has. */
 function useChoice({ offer, price }: CardProps) {
   const { account, shelf } = useBilling()
@@ -31,7 +37,10 @@ function useChoice({ offer, price }: CardProps) {
   const period = periodOf(price)
   const plan = period && !account?.can.checkout && !offer.beside ? account?.plan : undefined
   const { min = 1, max = 1 } = offer.quantity ?? {}
-  const held = (name: string) => plan?.items.find((each) => each.product === name)?.quantity ?? 0
+  const held = (name: string) => unitsIn(plan, name)
+  const isCarried = offer.prices.some((each) => each.price === carried('price'))
+  const wanted = (name: string) => Math.max(0, (isCarried && parseInt(carried(name) ?? '')) || 0)
+  const start = (name: string) => (plan ? held(name) : wanted(`addOn.${name}`))
   // The seller may have agreed on a number outside the offer's range. It stays while the product does.
   const agreed = (name: string) => (plan?.product === product && held(name)) || undefined
   const beside = <P extends Offer['with'][number]>(some: readonly P[]) =>
@@ -43,25 +52,29 @@ function useChoice({ offer, price }: CardProps) {
   const addOns = beside(offer.addOns).map((each) => ({
     ...each,
     quantity: Number(
-      typed[each.product] ?? agreed(each.product) ?? Math.min(held(each.product), each.max),
+      typed[each.product] ?? agreed(each.product) ?? Math.min(start(each.product), each.max),
     ),
   }))
-  const isCarried = carried('price') === price.price
-  const wanted = (isCarried && parseInt(carried('quantity') ?? '')) || 1
   const decided = account?.quantities?.[product]
-  const nearest = Math.min(Math.max(plan?.quantity ?? wanted, min), max)
+  const nearest = Math.min(Math.max(plan?.quantity ?? wanted('quantity'), min), max)
   const quantity = offer.quantity
     ? Number(typed[product] ?? agreed(product) ?? nearest)
     : (decided ?? 1)
   const isSameTerm = plan?.product === product && periodOf(plan) === period
   const keepsPrice = isSameTerm && (price.isOwn === true || !shelf?.isPriced)
-  const changed = addOns.filter((each) => each.quantity !== held(each.product))
-  const choice: Choice = {
+  const changed = (from: Plan) =>
+    addOns.filter((each) => each.quantity !== unitsIn(from, each.product))
+  /** What leads to this card from a plan, which can change in another tab while a dialog is open. */
+  const choiceFrom = (from: Plan): Choice => ({
     product,
-    ...(!keepsPrice && { price: price.price }),
+    ...(!(keepsPrice && from?.price === plan.price) && { price: price.price }),
     ...(offer.quantity ? { quantity } : { shownQuantity: quantity }),
-    addOns: Object.fromEntries(changed.map((each) => [each.product, each.quantity])),
-  }
+    addOns: Object.fromEntries(changed(from).map((each) => [each.product, each.quantity])),
+  })
+  const isValid =
+    !offer.quantity ||
+    quantity === agreed(product) ||
+    (Number.isInteger(quantity) && quantity >= min && quantity <= max)
   const input = (of: string, value: number, least: number, most: number) =>
     most === 1 ? (
       <input
@@ -79,9 +92,23 @@ function useChoice({ offer, price }: CardProps) {
       />
     )
   const isCurrent =
-    keepsPrice && (!(offer.quantity || decided) || quantity === plan.quantity) && !changed.length
+    keepsPrice &&
+    (!(offer.quantity || decided) || quantity === plan.quantity) &&
+    !changed(plan).length
   const included = beside(offer.with)
-  return { plan, choice, quantity, min, max, addOns, included, keepsPrice, isCurrent, input }
+  return {
+    plan,
+    choiceFrom,
+    quantity,
+    min,
+    max,
+    addOns,
+    included,
+    keepsPrice,
+    isCurrent,
+    isValid,
+    input,
+  }
 }
 
 export function OfferCard(props: CardProps) {
@@ -90,17 +117,42 @@ export function OfferCard(props: CardProps) {
   const { products = {} } = useContext(Copy)
   const { nameOf, describe } = useNames()
   const { run, error, isBusy } = useRun()
-  const { plan, choice, quantity, min, max, addOns, included, keepsPrice, isCurrent, input } =
-    useChoice(props)
+  const {
+    plan,
+    choiceFrom,
+    quantity,
+    min,
+    max,
+    addOns,
+    included,
+    keepsPrice,
+    isCurrent,
+    isValid,
+    input,
+  } = useChoice(props)
   const [{ product }, offers = [], period] = [offer, shelf?.offers, periodOf(price)]
   const name = nameOf(product)
 
   const beside = period ? offer.beside : undefined
   const isDecided = account?.quantities?.[product] !== undefined
 
+  // The offers are listed from lowest to highest.
+  const stepFrom = (from: Plan) => {
+    const rank = offers.findIndex((each) => each.product === from?.product)
+    return rank < 0 ? 0 : offers.indexOf(offer) - rank
+  }
+  /** The server decides whether a change waits. This only names the reason. */
+  const cause = ({ plan: from }: Account) => {
+    const { waitsFor } = texts
+    if (!from) return waitsFor.other
+    if (stepFrom(from) < 0) return waitsFor.plan
+    if (daysOf(price) < daysOf(from)) return waitsFor.period
+    if (addOns.some((each) => each.quantity < unitsIn(from, each.product))) return waitsFor.addOns
+    return quantity < from.quantity && max > 1 ? waitsFor.seats : waitsFor.other
+  }
   const submit = () => {
     if (beside === 'alternative') return run(() => client.portal().then(leave))
-    if (!plan) return run(() => client.checkout(choice).then(leave))
+    if (!plan) return run(() => client.checkout(choiceFrom(plan)).then(leave))
     if (!account?.can.change) return run(() => client.portal().then(leave))
     const items = [{ price, quantity }, ...addOns].map((o) => ({
       ...o.price,
@@ -110,14 +162,15 @@ export function OfferCard(props: CardProps) {
     return ask({
       title: texts.changeTitle(describe(items.filter((o) => o.quantity > 0))),
       ...(losesPrice && { text: texts.losesPrice }),
-      quoted: choice,
-      act: ({ feedback: _, ...agreed }) => client.change({ ...choice, ...agreed }),
+      done: texts.done.change,
+      quoted: (present) => choiceFrom(present.plan),
+      cause,
+      act: ({ feedback: _, ...agreed }, present) =>
+        client.change({ ...choiceFrom(present.plan), ...agreed }),
     })
   }
 
-  // The offers are listed from lowest to highest.
-  const ownRank = offers.findIndex((each) => each.product === plan?.product)
-  const step = ownRank < 0 ? 0 : offers.indexOf(offer) - ownRank
+  const step = stepFrom(plan)
   const trialDays = period && (!account || account.trials.includes(product)) && price.trialDays
   const isInGoodStanding =
     ['active', 'trialing', 'ending'].includes(account?.status ?? '') && !plan?.isCollectionPaused
@@ -172,7 +225,8 @@ export function OfferCard(props: CardProps) {
           {input(product, quantity, min, max)}
         </label>
       )}
-      {(quantity > 1 || isDecided) && beside !== 'held' && (
+      {!isValid && <p className="hl-muted">{texts.range(min, max)}</p>}
+      {isValid && (quantity > 1 || isDecided) && beside !== 'held' && (
         <p className="hl-muted">
           {texts.total(total !== null && money(total, price), quantity, perSeat)}
         </p>
@@ -194,6 +248,11 @@ export function OfferCard(props: CardProps) {
             plan: product,
             price: price.price,
             ...(max > min && { quantity: String(quantity) }),
+            ...Object.fromEntries(
+              addOns.flatMap((o) =>
+                o.quantity ? [[`addOn.${o.product}`, String(o.quantity)]] : [],
+              ),
+            ),
           }}
         />
       )}
@@ -281,7 +340,13 @@ function SignIn({
   const url = new URL(signInUrl, window.location.href)
   for (const [name, value] of Object.entries(chosen)) url.searchParams.set(name, value)
   return (
-    <a className={primary ? 'hl-primary' : 'hl-button'} href={url.href}>
+    <a
+      className={primary ? 'hl-primary' : 'hl-button'}
+      href={url.href}
+      onClick={(event) => {
+        if (event.currentTarget.closest('form')?.reportValidity() === false) event.preventDefault()
+      }}
+    >
       {label}
     </a>
   )

@@ -34,8 +34,12 @@ export function Offers() {
       const matching = some.filter((price) => !isPlan || periodOf(price) === period)
       if (isPlan && plan && offer.prices.length === 0)
         return <MissingCard key={offer.product} offer={offer} />
-      return (matching.length > 0 ? matching : some.slice(0, 1)).map((price) => (
-        <OfferCard key={price.price + account?.revision} {...{ offer, price, ask }} />
+      // The key leaves out the price, so that seats and add-ons survive a switch of the period.
+      return (matching.length > 0 ? matching : some.slice(0, 1)).map((price, index) => (
+        <OfferCard
+          key={`${offer.product} ${index} ${account?.revision}`}
+          {...{ offer, price, ask }}
+        />
       ))
     })
   const [plans, extras] = [cards(true), cards(false)]

@@ -109,6 +109,7 @@ export function Plan({ account }: { account: Account }) {
         ask({
           title: texts.keep,
           text: texts.keepTerms,
+          done: texts.done.keep,
           act: ({ revision }) => client.keep({ revision }),
         })
       }
@@ -119,6 +120,7 @@ export function Plan({ account }: { account: Account }) {
   const resume = () =>
     ask({
       title: texts.resume,
+      done: texts.done.resume,
       text: `${texts.nothingDue} ${
         statement
           ? chargeText(statement, statement.nextIfResumed)

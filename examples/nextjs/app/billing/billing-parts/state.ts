@@ -26,7 +26,7 @@ export interface ProductCopy {
 }
 
 export interface PageProps {
-  /** Where a visitor goes to sign in. The link adds `plan`, `price` and `quantity`: pass them back to preselect the card. */
+  /** Where a visitor goes to sign in. The link has the visitor's choice in its query: pass that back to preselect the card. */
   signInUrl?: string
   /** A line below the plans, such as "Tax is added at checkout." */
   taxNote?: string

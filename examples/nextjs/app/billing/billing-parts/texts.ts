@@ -4,6 +4,8 @@ import { number } from './format'
 export type Words = Record<string, string | undefined>
 type Tax = 'inclusive' | 'exclusive' | null | undefined
 
+const outdated = 'Your account or the amount has changed. Please review it again.'
+
 export const texts = {
   status: {
     confirming: 'Confirming',
@@ -65,7 +67,8 @@ export const texts = {
     payment: 'Your payment is being processed.',
   },
   checkout: {
-    pending: 'We are confirming your purchase.',
+    pending:
+      'We are confirming your purchase. If you left the checkout without paying, reload this page.',
     confirmed: 'Thank you for your purchase.',
   },
   retired: 'You have a price that is no longer on offer. If you switch, you cannot return to it.',
@@ -106,6 +109,7 @@ export const texts = {
   quantity: 'Quantity',
   total: (amount: string | false, count: number, isSeats: boolean) =>
     `${amount ? `${amount} for` : 'For'} ${number(count)} ${isSeats ? 'seat' : 'unit'}${count === 1 ? '' : 's'}`,
+  range: (min: number, max: number) => `Enter a whole number from ${min} to ${number(max)}.`,
   earlierPrice: 'This is your earlier price. If you switch, you cannot return to it.',
   tiered: 'Varies',
   tier: (from: number, to: number | null, price: string) =>
@@ -133,6 +137,8 @@ export const texts = {
   balances: 'Credits and usage',
   left: (credit: string, total: number) => `${total ? `of ${number(total)} ` : ''}${credit} left`,
   resets: (day: string) => `Resets on ${day}.`,
+  partResets: (amount: number, day: string) =>
+    `${number(amount)} of them ${amount === 1 ? 'resets' : 'reset'} on ${day}.`,
   refills: (day: string) => `More arrive on ${day}.`,
   expires: (amount: number, day: string) =>
     `${number(amount)} ${amount === 1 ? 'expires' : 'expire'} on ${day}.`,
@@ -179,6 +185,15 @@ export const texts = {
   stillCharged: (day: string) => `Still charged on ${day}`,
   withTax: (amount: string, tax: string) => `${amount}, ${tax}`,
   onInvoice: 'The amount is not known yet',
+  waits: (cause: string) =>
+    `This change waits until the end of the period that you have paid for, because ${cause}.`,
+  waitsFor: {
+    period: 'the new plan has a shorter billing period',
+    addOns: 'it reduces an add-on',
+    plan: 'it is a downgrade',
+    seats: 'it reduces your seats',
+    other: 'it lowers your price or removes part of your plan',
+  },
   losesPrice: 'You give up your earlier price.',
   code: 'Promotion code',
   apply: 'Apply',
@@ -197,6 +212,15 @@ export const texts = {
   confirm: 'Confirm',
   confirmPay: (amount: string) => `Confirm and pay ${amount}`,
   back: 'Go back',
+  done: {
+    change: 'Your change is confirmed.',
+    cancel: 'Your cancellation is confirmed.',
+    resume: 'You have resumed your plan.',
+    keep: 'You have withdrawn the change.',
+    topUp: 'You have turned on top-up.',
+    pending: 'We have received your request. Your plan shows the result once it is ready.',
+  },
+  outdated,
   problem: 'That did not work. Please try again, or contact support.',
   problems: {
     network: 'We got no response. Try again: you will not be charged twice.',
@@ -206,7 +230,7 @@ export const texts = {
     paused: 'Your subscription is paused. Please contact support.',
     HKL_BILLING_PROMOTION_CODE: 'This code is not valid for your plan.',
     would_lose: 'This change would affect terms that you already have. Please contact support.',
-    HKL_BUYER_STALE: 'Your account or the amount has changed. Please review it again.',
+    HKL_BUYER_STALE: outdated,
     HKL_BUYER_RATE_LIMITED: 'Too many attempts. Please try again later.',
     HKL_BILLING_SUBSCRIBED: 'You already have a plan.',
     HKL_BILLING_UNSUPPORTED: 'This change is not possible here. Please use the billing portal.',

@@ -1,6 +1,6 @@
 /** Small parts that every section uses. */
 import type { BillingClientError } from 'hookledger/client'
-import { useRef, useState, type ReactNode } from 'react'
+import { createContext, useEffect, useRef, useState, type ReactNode } from 'react'
 import { Copy, type PageProps } from './state'
 import { styles } from './styles'
 import { texts } from './texts'
@@ -70,12 +70,32 @@ export function Note({
   )
 }
 
+/** What became of a dialog. */
+export interface Outcome {
+  text: string
+  tone?: 'good' | 'bad'
+}
+
+/** Shows an outcome at the top of the page. It takes the focus, because the dialog's button has often gone. */
+export const Announce = createContext<(outcome: Outcome) => void>(() => {})
+
 export function Frame({ children, ...copy }: PageProps & { children: ReactNode }) {
+  const [outcome, announce] = useState<Outcome>()
+  const shown = useRef<HTMLDivElement>(null)
+  useEffect(() => {
+    shown.current?.focus({ preventScroll: true })
+    shown.current?.scrollIntoView({ block: 'center' })
+  }, [outcome])
   return (
     <Copy.Provider value={copy}>
       <div className="hl">
         <style>{styles}</style>
-        {children}
+        {outcome && (
+          <div ref={shown} tabIndex={-1}>
+            <Note tone={outcome.tone}>{outcome.text}</Note>
+          </div>
+        )}
+        <Announce.Provider value={announce}>{children}</Announce.Provider>
       </div>
     </Copy.Provider>
   )

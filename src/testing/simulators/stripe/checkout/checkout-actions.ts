@@ -121,6 +121,8 @@ export function runAction(
   if (id.startsWith('plink_'))
     return runAction(stripe, stripe.openPaymentLink(id).id, action, input)
   const isIntent = id.startsWith('pi_')
+  if (!isIntent && stripe.find('checkout.session', id)?.status === 'expired')
+    throw refused(`Cannot ${action} this checkout, because it has expired. Start a new one.`)
   const actions = isIntent
     ? intentActions(stripe, id)
     : possibleActions(stripe, checkoutState(stripe, id))

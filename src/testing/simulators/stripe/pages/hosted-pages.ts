@@ -104,7 +104,7 @@ export function checkoutList(
 }
 
 function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boolean): Markup {
-  const { id, amount_total, currency, cancel_url, success_url, customer, customer_email } =
+  const { id, status, amount_total, currency, cancel_url, success_url, customer, customer_email } =
     state.session
   const email = customer_email ?? stripe.find('customer', customer as string)?.email
   const trialDays = stripe.find('session_plan', planId(id))?.subscription?.trialDays
@@ -125,8 +125,9 @@ function checkoutPage(stripe: StripeVerbs, state: CheckoutState, declined: boole
     </table>
     ${trialDays && html`<p>Free trial of ${trialDays} days. The first payment is due when it ends.</p>`}
     <p role="status">${statusText(state)}</p>
+    ${status === 'expired' && html`<p>This checkout has expired, and nothing was charged. Start a new one in the app.</p>`}
     ${actionForm(id, actions, declined, email, actionLabels.pay, defaultShipping(state.session))}
-    ${backLink(webUrl(actions.pay ? cancel_url : success_url, id))}`
+    ${backLink(webUrl(status === 'complete' ? success_url : cancel_url, id))}`
 }
 
 /** It replaces the app's own payment form, which would need Stripe.js. */
@@ -192,6 +193,7 @@ export function statusText({
   charge,
   dispute,
 }: PaymentState & Partial<CheckoutState>): string {
+  if (session?.status === 'expired') return 'Expired'
   const isPaid = session ? session.payment_status !== 'unpaid' : intent?.status === 'succeeded'
   const unpaid = { requires_capture: 'Authorized', canceled: 'Canceled' }[intent?.status as string]
   return [
@@ -205,8 +207,9 @@ export function statusText({
     .replaceAll('_', ' ')
 }
 
-function lineText({ quantity, description }: Stripe.LineItem): string {
-  return `${quantity} × ${description ?? 'item'}`
+function lineText({ quantity, description, price }: Stripe.LineItem): string {
+  const count = price?.recurring?.usage_type === 'metered' ? '' : `${quantity} × `
+  return `${count}${description ?? 'item'}`
 }
 
 function webUrl(template: string | null, id: string): URL | undefined {

@@ -39,48 +39,88 @@ export async function servePage(
   response.end(String(await layout(result.title, result.body)))
 }
 
+const styles = html`<style>
+  :root {
+    color-scheme: light dark;
+    font: 16px/1.5 system-ui;
+  }
+  body {
+    max-width: 40rem;
+    margin: 2rem auto;
+    padding: 0 1rem;
+    overflow-wrap: break-word;
+  }
+  table {
+    width: 100%;
+    border-collapse: collapse;
+    margin: 1rem 0;
+  }
+  td,
+  th {
+    padding: 0.5rem 0.5rem 0.5rem 0;
+    border-bottom: 1px solid #8884;
+    text-align: left;
+  }
+  td:last-child {
+    padding-right: 0;
+    text-align: right;
+  }
+  pre {
+    white-space: pre-wrap;
+  }
+  input,
+  select,
+  button {
+    font: inherit;
+    padding: 0.3rem 0.8rem;
+    margin: 0.2rem;
+    box-sizing: border-box;
+    max-width: calc(100% - 0.4rem);
+  }
+  @media (width < 40rem) {
+    table {
+      table-layout: fixed;
+    }
+    td button {
+      padding-inline: 0.3rem;
+    }
+    /* A table whose cells have labels becomes a list, with one line for each cell. */
+    table:has([data-label]) th {
+      display: none;
+    }
+    tr:has([data-label]) {
+      display: block;
+      padding: 0.5rem 0;
+      border-bottom: 1px solid #8884;
+    }
+    td[data-label] {
+      display: flex;
+      justify-content: space-between;
+      gap: 1rem;
+      overflow-wrap: anywhere;
+      padding: 0;
+      border: 0;
+      text-align: right;
+    }
+    td[data-label]::before {
+      content: attr(data-label);
+      flex: none;
+      font-weight: bold;
+    }
+  }
+  [role='alert'] {
+    border-left: 4px solid #d33;
+    padding-left: 0.8rem;
+  }
+</style>`
+
 function layout(title: string, body: Markup): Markup {
   return html`<!doctype html>
     <html lang="en">
       <head>
         <meta name="viewport" content="width=device-width, initial-scale=1" />
         <title>${title} · Simulated Stripe</title>
-        <style>
-          :root {
-            color-scheme: light dark;
-            font: 16px/1.5 system-ui;
-          }
-          body {
-            max-width: 40rem;
-            margin: 2rem auto;
-            padding: 0 1rem;
-          }
-          table {
-            width: 100%;
-            border-collapse: collapse;
-            margin: 1rem 0;
-          }
-          td,
-          th {
-            padding: 0.5rem 0;
-            border-bottom: 1px solid #8884;
-            text-align: left;
-          }
-          td:last-child {
-            text-align: right;
-          }
-          input,
-          select,
-          button {
-            font: inherit;
-            padding: 0.3rem 0.8rem;
-            margin: 0.2rem;
-          }
-          [role='alert'] {
-            border-left: 4px solid #d33;
-            padding-left: 0.8rem;
-          }
-        </style>
+        ${styles}
       </head>
       <body>
         <header><a href="/">Simulated Stripe</a> · No real money moves here.</header>
