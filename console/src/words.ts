@@ -86,6 +86,15 @@ export function sentence(name: string): string {
   return text.slice(0, 1).toUpperCase() + text.slice(1)
 }
 
+/** A problem's title without the name of the app's function, which only a developer knows. */
+export function plainTitle(title: string): string {
+  return visibleText(
+    title
+      .replace(/^.* fails(?= for \d+ \w+$|$)/s, 'The app fails')
+      .replace(' to billing-hooks ', ' to the app '),
+  )
+}
+
 /** Advice without the command line's names for two buttons. */
 export function adviceText(advice: string): string {
   return visibleText(

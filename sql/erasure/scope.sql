@@ -188,6 +188,8 @@ begin
     union select g.event_key from /* schema */inbox_gathers g where g.order_id = any (order_ids)
     union select v.event_key from /* schema */evidence v where v.order_id = any (order_ids)
     union select f.event_key from /* schema */findings f where f.order_id = any (order_ids)
+    -- A sale that fails has no order yet.
+    union select f.event_key from /* schema */event_failures f where f.subject = any (subjects)
     union select w.event_key from /* schema */inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = any (order_ids)
     union select w.event_key from /* schema */customer_links l join /* schema */inbox_waits w
       on w.kind = 'customer' and w.source_id = l.source_id and w.name = l.customer_id where l.subject = any (subjects)

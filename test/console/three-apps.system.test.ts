@@ -74,5 +74,5 @@ it('an app of handlers finds an error, reads the event, replays it, and pauses a
   await shows('Your configuration does not fill this page')
   await go('/findings/cut-off')
   await page.getByRole('link', { name: 'go to Problems' }).click()
-  await shows('dead event')
+  await shows('Processing failed')
 })

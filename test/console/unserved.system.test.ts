@@ -128,7 +128,11 @@ it('agrees on who is waiting before and after each button', { timeout: 600_000 }
     await go(path)
     expect(await main(), path).toContain(`Reminder on ${day}`)
   }
+  await go('/findings')
+  expect(await main()).toContain('The app fails for')
+  expect(await main()).not.toMatch(jargon)
   await go(`/findings/${cyd.finding_id}`)
+  expect(await page.locator('h1').innerText()).not.toMatch(jargon)
   expect(await page.getByRole('button', { name: 'Dismiss' }).count()).toBe(0)
 
   // An answer that is taken back while the code still fails leaves the buyer waiting again.

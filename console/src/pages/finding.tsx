@@ -20,7 +20,7 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { adviceText, sentence } from '../words.ts'
+import { adviceText, plainTitle, sentence } from '../words.ts'
 import { ReplayDialog } from './event/acts.tsx'
 import { FindingActs } from './finding/acts.tsx'
 import { actedEvent, handlerAnswer, hookAnswer, saleAnswers } from './payments/answer.tsx'
@@ -36,7 +36,7 @@ export function FindingPage({ params }: PageProps): ReactNode {
   const finding = read.data?.finding
   return (
     <Page
-      title={finding === undefined ? 'Problem' : visibleText(finding.title)}
+      title={finding === undefined ? 'Problem' : plainTitle(finding.title)}
       kind="Problem"
       facts={
         finding !== undefined && <StateBadge state={isOpenNote(finding) ? 'note' : finding.state} />
@@ -108,6 +108,12 @@ function FindingBody({ record }: { record: Record }): ReactNode {
                     {visibleText(subject)}
                   </Link>
                 ),
+              ],
+              [
+                'Summary',
+                plainTitle(finding.title) === finding.title
+                  ? undefined
+                  : visibleText(finding.title),
               ],
               ['Owner', visibleText(finding.owner)],
               ['Severity', <StateBadge key="severity" quiet state={finding.severity} />],

@@ -15,6 +15,7 @@ import { StateBadge, Tag } from '../components/state-badge.tsx'
 import { linkTo } from '../links.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
+import { plainTitle } from '../words.ts'
 import { Verdict } from './overview/verdict.tsx'
 import { Reminder } from './unserved/remind.tsx'
 
@@ -39,7 +40,7 @@ const columns: readonly Column<Finding>[] = [
   {
     head: 'Problem',
     wide: true,
-    cell: (finding) => <span className="wraps">{visibleText(finding.title)}</span>,
+    cell: (finding) => <span className="wraps">{plainTitle(finding.title)}</span>,
   },
 
   {

@@ -15,6 +15,7 @@ import { billingOrderId, workflowName, type OrderKind, type SyncProblem } from '
 import { recordOf, type SaleRecord } from '../rules/sale/record.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { Ledger } from '../../engine/ledger/ledger.ts'
+import { isReturnUndone } from '../rules/sale/returned-retry.ts'
 import { hasWithheldEffect } from '../../engine/workflow/define/built-in.ts'
 import type { OrderLedger } from '../../engine/workflow/order.ts'
 import type { MadeEvent } from '../../engine/workflow/provider-reads/records.ts'
@@ -302,9 +303,12 @@ function plan(
   // Its price has joined the catalogue only after `orders` took it, so a grant would be a second delivery.
   if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
   // A retry has withheld it, and billing grants it by itself if the dispute is won or the refund fails.
-  const isGoingBack =
-    order.state !== 'paid' || record.disputes.values().some(({ status }) => status === 'open')
-  if (hasWithheldEffect(order.effects) && record.items.length === 0 && isGoingBack) return undefined
+  if (
+    hasWithheldEffect(order.effects) &&
+    record.items.length === 0 &&
+    (order.state !== 'paid' || !isReturnUndone(record))
+  )
+    return undefined
   if (!lowers && wouldEnd(catalogue, order, record)) return undefined
   const grantsCredits = credits !== ''
   const changesOf = (each: SaleRecord): string[] =>

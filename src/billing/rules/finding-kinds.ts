@@ -71,12 +71,14 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   ...refundKinds,
   unknown_proration: {
     ...contradiction('medium'),
+    label: 'plan change gave no credits',
     meaning: "A plan change's share of the period is unknown, so it granted no credits.",
     cause: 'A plan change granted no credits, because its prorated share is unknown.',
     advice: `Give credits with billing.grantCredits if any are due, and ${thenDismiss}`,
   },
   unknown_trial: {
     ...contradiction('medium'),
+    label: 'free period not recognized',
     meaning:
       'An invoice with a free price was processed after that price had left its subscription, and the key may not list [trial offers](../providers/stripe.md#billing). It granted the paid credits.',
     cause: 'A free invoice granted the paid credits, but may have been a trial offer.',
@@ -94,17 +96,19 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   hook_withheld: {
     ...contradiction('high'),
+    label: 'purchase may be only partly delivered',
     meaning:
       'A purchase got its credits and access, but not its `paid` or `subscribed` hook, because [an inline handler may have served it](../guides/porting.md#straight-to-billing). It also opens if a sync skipped `paid` because the money had gone back, and a dispute is then won or a credit is voided.',
     cause: ({ after }) =>
       after === undefined
-        ? 'The paid or subscribed hook did not run, because an inline handler may have served this buyer.'
-        : 'The paid hook did not run, because the money had gone back at the time. Since then, a dispute was won or a credit was voided.',
+        ? 'The app’s own work for this purchase did not run, because its earlier code may have served this buyer.'
+        : 'The app’s own work for this purchase did not run, because the money had gone back at the time. Since then, a dispute was won or a credit was voided.',
     advice:
       'Check whether you or your old handler served the buyer. If not, and the purchase still stands, do by hand what the hook does. Then dismiss this.',
   },
   refunded_but_running: {
     ...contradiction('medium'),
+    label: 'refunded, but still subscribed',
     meaning:
       'A subscription still runs although a period or an upgrade was refunded or charged back. If it is set to end, this opens only for time that no kept payment covers and whose [access has not ended](../guides/entitlements.md#refunds). After a partial refund, or a return from before 0.13.0, more than 31 days must be left. A partial refund counts if it returns the unused time of a subscription that is set to end. It also counts if it returns more than half, unless fewer seats or a cheaper product explain it.',
     cause: 'An invoice was refunded or charged back, but its subscription still runs.',
@@ -131,6 +135,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   action_differs: {
     ...contradiction('medium'),
+    label: 'provider shows another result',
     meaning:
       'The provider accepted a change, cancellation or resumption, but shows something else, or lost something unannounced. It is not sent again.',
     cause: 'The provider accepted an action, but the subscription is not what was asked for.',
@@ -140,6 +145,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   money_forfeited: {
     ...contradiction('medium'),
+    label: 'money was not charged',
     meaning:
       'An action [lost](../guides/actions.md#losses) usage or deferred prorations, a purchase was too small for Stripe to charge, or a subscription ended in the last 35 days with an upgrade that no invoice collected. It is low unless the amount is known to be 500 minor units or more. It closes if the cancellation is withdrawn, the provider bills it after all, or `usage_mismatch` reports the same units. Dismiss an upgrade that you gave without proration in a dashboard: only Stripe shows that, for 29 days.',
     cause: 'A change or cancellation left usage or prorations uncollected.',
@@ -175,6 +181,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   usage_withheld: {
     ...contradiction('high'),
+    label: 'usage not billed',
     meaning:
       'Usage was not sent, because two subscriptions have its meter, the customer is not linked, the plan was sold while a deploy had dropped its metered price, or it was reported before a worker had fetched the subscription with a new meter. To avoid the last case, run `billing sync` before the app reports a new meter.',
     cause:
@@ -184,6 +191,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   usage_deducted: {
     ...contradiction('high'),
+    label: 'usage left out after a restore',
     meaning:
       'After a restore, [usage was left out](../operations/restore.md#9-settle-usage) because the provider had as many units from the lost period. Only you know whether it repeated those. The evidence names the latest batch.',
     cause:
@@ -193,6 +201,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   subject_differs: {
     ...contradiction('high'),
+    label: 'subscription may have the wrong customer',
     meaning:
       'A subscription got its [subject](../guides/entitlements.md#subjects) before the provider showed its checkout, which names another subject or app.',
     cause: 'A subscription went to another subject than its checkout names.',
@@ -253,6 +262,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   catalogues_compete: {
     ...contradiction('high'),
+    label: 'two catalogues are in use',
     isCondition: true,
     meaning:
       'Two catalogues took turns deciding events four times in a day, at least 15 minutes apart. See [previews](../operations/deployment.md#previews).',

@@ -16,7 +16,12 @@ export function isFinishedSql(s: string, key: string): string {
     or exists (select from ${s}inbox_ignored i where i.event_key = ${key} offset 0))`
 }
 
-function isBuiltInSql(row: string): string {
+/** Whether a worker of 0.12.0 is running, which lacks the guards of a retry. */
+export function hasUnguardedWorkerSql(s: string): string {
+  return `exists (select from ${s}processes where not guards_retries and seen_at > now() - interval '30 seconds')`
+}
+
+export function isBuiltInSql(row: string): string {
   return `(${row}.workflow = 'app-orders' or ${row}.workflow like 'billing-%') is true`
 }
 

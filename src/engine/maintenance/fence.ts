@@ -308,7 +308,7 @@ export class Fence {
       values: [id],
     })
     const gapMs = row?.until == null ? Infinity : Date.parse(row.noticed) - Date.parse(row.until)
-    const writes = `usage reports, credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}`
+    const writes = `answers about work done by hand, usage reports, credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}`
     const figures = {
       commits: at.lost ? 'lost' : 'perhaps lost',
       known_until: row?.until ?? null,

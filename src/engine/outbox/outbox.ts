@@ -57,7 +57,8 @@ export function outboxActs(parts: OutboxParts): OutboxActs {
         const { contract } = configured(parts, standing)
         if (resolution.as === 'sent')
           return { to: 'sent', receipt: resolution.receipt ?? { resolved_by: by.actor } }
-        return { to: 'pending', newGeneration: needsNewKey(contract) && standing.attempts > 0 }
+        const newGeneration = needsNewKey(contract) && standing.attempts > 0
+        return { to: 'pending', newGeneration, rechecks: true }
       }
       return act(parts, id, 'outbox resolve', by, decide, { as: resolution.as })
     },
@@ -76,7 +77,7 @@ function retried(parts: OutboxParts, standing: Standing, options: RetryOptions):
       rechecks: !options.overrules,
     }
   const plan = planOf({ uncertain: true, generation, keyAgeMs, calls: 0, lookups: 0 }, traits)
-  if (plan.act !== 'ask') return { to: 'uncertain' }
+  if (plan.act !== 'ask') return { to: 'uncertain', rechecks: !options.overrules }
   throw new HookledgerError(
     'HKL_OUTBOX_UNDECIDED',
     `operation ${standing.operation_id} may have been done, and "${standing.destination}" can no longer deduplicate it: check the destination, then resolve it as sent or not done`,

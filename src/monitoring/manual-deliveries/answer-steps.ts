@@ -53,7 +53,7 @@ export async function followAnswer(
   const serving = all.filter((each) =>
     isServedByHandler(parts, each)
       ? each.hasFailed || (each.hasHandler && stopsHandlers)
-      : each.needsReplay && !each.hasHandler,
+      : (each.needsReplay || each.failsInOwnWorkflow) && !each.hasHandler,
   )
   const beside = handled.filter((each) => stopsHandlers && !isServedByHandler(parts, each))
   const escaped: SaleEvent[] = []

@@ -7,6 +7,7 @@ import {
   settledUntil,
 } from '../../base/core/finding-states.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
+import { isBuiltInSql } from '../../engine/inbox/event-failures.ts'
 import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
 import { insertActions } from '../../engine/ledger/operator-actions.ts'
 import type { CrashContext } from '../../engine/worker/upkeep/crashed-batches.ts'
@@ -43,6 +44,8 @@ export interface SaleEvent {
   readonly hasFailed: boolean
   /** It has no order, and only an operator may run it again, as after a crash. */
   readonly needsReplay: boolean
+  /** It fails for an order of the app's own workflow. */
+  readonly failsInOwnWorkflow: boolean
   readonly isSettled: boolean
   readonly settledBy: SettledBy | null
   /** A handler of the app has still to run for it. */
@@ -65,6 +68,7 @@ function unfinishedSql(s: string): string {
   return `select x.event_key::text as key, x.order_id as "order", x.has_failed as "hasFailed", x.needs_replay as "needsReplay", e.event_id as id, e.event_type as type,
       e.via not in ('webhook', 'app') as "isMade", n.provider, n.provider_account as account, n.environment, t.is_settled as "isSettled",
       ${settledBy} as "settledBy",
+      exists (select from ${s}event_failures f where f.event_key = x.event_key and f.order_id is not null and not ${isBuiltInSql('f')}) as "failsInOwnWorkflow",
       exists (select from ${s}ledger_decisions d where d.event_key = x.event_key and not d.final and d.evidence -> 'handler' is not null) as "hasHandlerRun"
     from (select event_key, ${ofSale} as order_id, true as has_failed, rearmed_by <> 'redelivery' and hook is null as needs_replay
         from ${s}inbox_dead where rearmed_by = 'redelivery' or hook is not null or order_id is null
@@ -201,17 +205,9 @@ export async function settleEvents(
   // An answer is also noted on an event that a dismissal has settled, so that no reminder releases it.
   const due = events.filter((each) => needsAnswer(each, answer) || each.settledBy === null)
   for (const event of due) {
-    const dead = await stop(s, tx, event.key)
-    if (dead === undefined) {
+    if (!(await makeDead(ctx, tx, event.key, by))) {
       escaped.push(event)
       continue
-    }
-    if (!dead.hasProblem) {
-      const letters = (await readHeads(ctx, tx, [event.key])).map((head) => ({
-        outcome: deadOutcome(head.event, head.decisionId, dead),
-        attempts: dead.attempts,
-      }))
-      await ctx.ledger.apply(tx, deadBatch(letters, by.actor, ctx.ledger), [])
     }
     // A dismissal or the owner's word outlasts a refund that fails, so a later answer does not replace it.
     const isKept = event.isSettled && !event.settledBy?.startsWith('refund:')
@@ -230,6 +226,25 @@ export async function settleEvents(
     })
   }
   return escaped
+}
+
+/** Makes the event dead with a problem. It waits for a worker that has the event, and is false if that has finished it. */
+export async function makeDead(
+  ctx: EventContext,
+  tx: Executor,
+  key: string,
+  by: ActReason,
+): Promise<boolean> {
+  const dead = await stop(ctx.db.schema, tx, key)
+  if (dead === undefined) return false
+  if (!dead.hasProblem) {
+    const letters = (await readHeads(ctx, tx, [key])).map((head) => ({
+      outcome: deadOutcome(head.event, head.decisionId, dead),
+      attempts: dead.attempts,
+    }))
+    await ctx.ledger.apply(tx, deadBatch(letters, by.actor, ctx.ledger), [])
+  }
+  return true
 }
 
 /** The owner's word about a handler's work replaces a settlement by a refund, because that ends if the refund fails. */

@@ -1,18 +1,19 @@
 /** Records that the work of a failing hook was done by hand. Its event is then recorded without that one hook. */
 import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
-import { isFinishedSql } from '../../engine/inbox/event-failures.ts'
+import { hasUnguardedWorkerSql, isFinishedSql } from '../../engine/inbox/event-failures.ts'
 import { recordAction } from '../../engine/ledger/operator-actions.ts'
 import { isSideHookSql } from './failed-work.ts'
-import { readEvents, requeueEvents, type ReadContext } from './sale-events.ts'
+import { makeDead, readEvents, requeueEvents, type EventContext } from './sale-events.ts'
 
 /**
- * Returns the keys of the events that became ready, or undefined if no such hook fails for this event.
+ * Returns the keys of the events that became ready, or undefined if no such hook fails for this event. A worker of 0.12.0
+ * would run the hook, so while one runs, the events stay dead, and a slow retry records them after it has gone.
  *
  * @throws HookledgerError HKL_TAKINGS_INVALID if a worker has run the hook meanwhile
  */
 export async function skipFailingHook(
-  ctx: ReadContext,
+  ctx: EventContext,
   key: string,
   by: ActReason,
 ): Promise<string[] | undefined> {
@@ -32,9 +33,12 @@ export async function skipFailingHook(
     (each) => !(each.isSettled && each.hasHandler),
   )
   return db.transaction(async (tx) => {
+    const mustWait =
+      (await tx.query({ text: `select where ${hasUnguardedWorkerSql(s)}` })).length > 0
+    if (mustWait) for (const each of events) await makeDead(ctx, tx, each.key, by)
     // This waits for a worker that has an event of the order, so the next statement sees what that has done.
     await tx.query({
-      text: `update ${s}event_failures set done_effects = done_effects || $2::text where event_key in (
+      text: `update ${s}event_failures set done_effects = done_effects || $2::text, tried_at = now() where event_key in (
         select event_key from ${s}event_failures where order_id = $1 order by event_key for update)`,
       values: [order, `${type}:${reference}`],
     })
@@ -49,6 +53,7 @@ export async function skipFailingHook(
       )
     const details = { order, effect: `${type}:${reference}` }
     await recordAction(s, tx, { action: 'events done', target: `event:${key}`, by, details })
+    if (mustWait) return []
     const queued = await requeueEvents(db, tx, events, by)
     // A replay resets the attempts, and a worker looks for skipped hooks only if an event has failed or has this mark.
     await tx.query({

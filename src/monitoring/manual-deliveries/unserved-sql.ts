@@ -8,7 +8,11 @@ import { phrases } from '../../base/core/stored-phrases.ts'
 import { literal } from '../../base/postgres/literal.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'
 import { waitingOrdersSql } from '../../billing/checks/subject-waits.ts'
-import { isFinishedSql, isRetriedWhenDeadSql } from '../../engine/inbox/event-failures.ts'
+import {
+  isBuiltInSql,
+  isFinishedSql,
+  isRetriedWhenDeadSql,
+} from '../../engine/inbox/event-failures.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import { unpaidTypes } from './trace.ts'
@@ -76,12 +80,15 @@ function problemsSql(s: string, among: Among | undefined): string {
     where kind = any (${texts(unservedKinds)}) and (kind = 'wait_overdue' or ${isAmong(among, 'order_id', 'event_key')})`
 }
 
-/** An event that failed under an earlier release has only its row in a queue. A sale is announced under a placeholder. */
+/**
+ * An event that failed under an earlier release has only its row in a queue. A sale is announced under a placeholder.
+ * Only the app knows what an order of its own workflow owes, so such an event counts like a handler's, without its order.
+ */
 function failuresSql(s: string, among: Among | undefined): string {
   const queued = (table: string, isRetried: boolean): string =>
     `select event_key, order_id, workflow, hook, amount, currency, null, null, null, null, null, null, ${isRetried}
       from ${s}${table} q where not exists (select from ${s}event_failures f where f.event_key = q.event_key)`
-  return `select * from (select event_key, regexp_replace(order_id, '^announced:', '') collate "C" as order_id, workflow, hook,
+  return `select * from (select event_key, case when ${isBuiltInSql('x')} then regexp_replace(order_id, '^announced:', '') end collate "C" as order_id, workflow, hook,
       amount, currency, subject, parent_id, sale_ids, effect_type, effect_reference, cause as error, is_retried from (
         select event_key, order_id, workflow, hook, amount, currency, subject, parent_id, sale_ids, effect_type, effect_reference, cause,
           not exists (select from ${s}inbox_dead d where d.event_key = f.event_key) or ${isRetriedWhenDeadSql(s, 'f')} is true as is_retried

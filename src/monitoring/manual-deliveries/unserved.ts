@@ -54,8 +54,10 @@ export async function unservedSales(db: Database, filter: SaleFilter): Promise<U
   return queryUnserved(db, text, await withRelated(db, filter))
 }
 
+/** The sale of an order of the app's own workflow is listed under its event. */
 export async function unservedSale(db: Database, id: string): Promise<UnservedSale | undefined> {
-  return (await unservedSales(db, { orderIds: [id] })).find((sale) => sale.id === id)
+  const sales = await unservedSales(db, { orderIds: [id] })
+  return sales.find((sale) => sale.id === id) ?? sales.find((sale) => orderOf(sale) === null)
 }
 
 /** A row of the list can have a subscription's events and problems, and several events that share only a payment. */

@@ -81,6 +81,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   },
   access_differs: {
     ...contradiction('high'),
+    label: 'access and payments disagree',
     meaning:
       'The column that `orders.columns.granted` names shows access without a paid order, or none for a paid one.',
     cause: 'The access in your app and the payments disagree: {reason}.',
@@ -117,6 +118,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   },
   renewal_declined: {
     ...contradiction('high'),
+    label: 'paid renewal not accepted by the app',
     meaning:
       "`creates` declined a [subscription's later invoice](../guides/checkout.md#recurring-sales), and would accept it with the metadata of the first checkout.",
     cause:
@@ -128,6 +130,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   },
   fulfilled_without_items: {
     ...contradiction('high'),
+    label: 'delivered before its items were known',
     meaning:
       'A bare payment became an order and was fulfilled, and [its checkout or invoice appeared afterwards](../guides/checkout.md#limits). Or two sales shared a payment, and only one got an order.',
     cause: 'The order of this payment was made without the items of {sale}.',

@@ -1,6 +1,8 @@
 // @module-tag isolated
 /** A slow retry never runs what an owner has answered or settled, and 0.12.0 may run beside it. */
 import { beforeAll, describe, expect, it } from 'vitest'
+import { partsOf } from '../../../src/hookledger.ts'
+import { answerEvent } from '../../../src/monitoring/manual-deliveries/handler-answers.ts'
 import { until } from '../../support/until.ts'
 import { loadRelease } from '../lives/owner/release.ts'
 import { hour, minute, tenAttemptsMs, useShop } from './shop.ts'
@@ -162,6 +164,60 @@ it.each(Object.keys(flags))('keeps a refunded sale of %s from a worker of 0.12.0
   await shop.wait(2 * hour, 30 * minute)
   expect(await shop.served()).not.toContain('paid')
 })
+
+it.each([
+  ['is dead', tenAttemptsMs],
+  ['has failed once', 0],
+])('keeps a hook that was done by hand from a worker of 0.12.0 if its event %s', async (_, ms) => {
+  const shop = await open('inTransaction')
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  await shop.break()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.wait(ms)
+  const [key] = await shop.column('select event_key from event_failures')
+  await shop.pool.query(`insert into processes (process_id, host, pid, roles, version, seen_at)
+    values (gen_random_uuid(), 'old', 1, '{work}', '0.12.0', now() + interval '30 minutes')`)
+  await answerEvent(partsOf(shop.app), key, { reason: 'done', actor: 'ada' })
+  await shop.repair()
+  await shop.pass(20 * minute)
+  await shop.queueRetries()
+  await shop.cron(shop.instance(releases.last))
+  expect([await shop.served(), await shop.credits()]).toEqual([['paid'], 500])
+
+  await shop.wait(hour, 20 * minute)
+  expect([await shop.served(), await shop.credits(), await shop.problems()]).toEqual([
+    ['paid'],
+    0,
+    [],
+  ])
+})
+
+it.each(['handler', 'inTransaction'])(
+  'takes an answer for %s again after a restore',
+  async (kind) => {
+    const shop = await open(kind)
+    const { id } = await shop.failSale()
+    await shop.repair()
+    // This is the backup's state. The owner has served the buyer and answered since.
+    await partsOf(shop.app).restoreCheck.run()
+    await shop.pool.query(`update incarnations set system_identifier = '1'`)
+    await expectNeverServed(shop)
+    const [[restore], [lost]] = await Promise.all(
+      ['finding_id', `evidence ->> 'not_recoverable'`].map((column) =>
+        shop.column(`select ${column} from findings where kind = 'database_went_back'`),
+      ),
+    )
+    expect(lost).toContain('work done by hand')
+    for (const line of [
+      `payments delivered ${id}${flags[kind]}`,
+      `problems dismiss ${restore} --reason restored`,
+    ])
+      expect(await command(shop, 'current', line)).toMatchObject({ code: 0 })
+    await expectNeverServed(shop)
+  },
+)
 
 it.each(Object.keys(flags))('lets 0.12.0 finish a slow retry of %s', async (kind) => {
   const shop = await open(kind)

@@ -1,5 +1,5 @@
 // @module-tag isolated
-/** Only a fact ends the problem of a payment whose event has neither an order nor a handler that has thrown. */
+/** Only a fact ends the problem of a payment whose event crashes, or fails in the app's own workflow. */
 import { beforeAll, describe, expect, it } from 'vitest'
 import { adoptDeadBatches } from '../../../src/engine/worker/upkeep/crashed-batches.ts'
 import { partsOf } from '../../../src/hookledger.ts'
@@ -23,8 +23,11 @@ async function crashed(kind) {
   return { shop, ...sale, repair() {} }
 }
 
-async function inOwnWorkflow() {
+async function inOwnWorkflow(failsIn, options = {}) {
   let isBroken = true
+  const pass = (step) => {
+    if (isBroken && step === failsIn) throw new Error('it is broken')
+  }
   const workflow = release
     .defineWorkflow('sale', {
       sources: ['stripe'],
@@ -33,16 +36,23 @@ async function inOwnWorkflow() {
       states: { pending: {}, paid: {} },
       transitions: { pending: ['paid'] },
       accepts: () => true,
-      effects: { mail: { apply: ({ db }) => db.query(`insert into shop.served values ('paid')`) } },
+      effects: {
+        mail: {
+          apply({ db }) {
+            pass('effect')
+            return db.query(`insert into shop.served values ('paid')`)
+          },
+        },
+      },
     })
     .on('checkout.session.completed', {
       order({ event }) {
-        if (isBroken) throw new Error('it is broken')
+        pass('order')
         return release.orderId(event.data.object.id)
       },
       decide: () => release.fulfill({ to: 'paid', effects: [{ type: 'mail' }] }),
     })
-  const shop = await open('handler', { handlers: [], workflows: [workflow] })
+  const shop = await open('handler', { handlers: [], workflows: [workflow], ...options })
   const sale = shop.buy()
   await shop.deliver()
   await shop.wait(tenAttemptsMs)
@@ -52,7 +62,8 @@ async function inOwnWorkflow() {
 describe.each([
   ['a handler that crashes', () => crashed('handler'), true],
   ['a crash in billing', () => crashed('inTransaction'), false],
-  ["the app's own workflow", inOwnWorkflow, true],
+  ["the app's own workflow", () => inOwnWorkflow('order'), true],
+  ["an effect of the app's own workflow", () => inOwnWorkflow('effect'), true],
 ])('%s', (_, fail, acceptsDone) => {
   async function begin() {
     const { shop, ...sale } = await fail()
@@ -103,4 +114,20 @@ describe.each([
     // Billing fetches the sale for its refund's event, and then serves the buyer.
     expect(await isListed()).toBe(!(await shop.served()).includes('paid'))
   })
+})
+
+it("stops the slow retries of the app's own workflow at a dispute, until that is won", async () => {
+  const { shop, paymentIntent, repair } = await inOwnWorkflow('effect')
+  const { id } = shop.stripe.openDispute({ paymentIntent })
+  await shop.deliver()
+  repair()
+  await shop.wait(hour, hour)
+  await release.run(shop.instance(release), 'replay --failed --reason fixed')
+  await shop.cron()
+  expect([await shop.served(), await shop.problems()]).toEqual([[], ['dead_event']])
+
+  shop.stripe.closeDispute(id, 'won')
+  await shop.deliver()
+  await shop.wait(4 * hour, 2 * hour)
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })

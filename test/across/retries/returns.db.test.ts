@@ -176,6 +176,18 @@ it.each(['outbox', 'afterCommit'])('stops the pending retries of %s at a refund'
   expect(await deliveries(shop)).toBe(2)
 })
 
+it.each(['outbox', 'afterCommit'])('stops a retry of %s in its first minute', async (kind) => {
+  const shop = await open(kind)
+  await shop.break()
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  shop.stripe.refund({ paymentIntent })
+  await shop.receive()
+  await shop.repair()
+  await shop.wait(30_000, 30_000)
+  expect([await deliveries(shop), await shop.problems()]).toEqual([0, ['operation_dead']])
+})
+
 it.each(['handler', 'inTransaction'])('guards a replay of %s before it is dead', async (kind) => {
   const shop = await open(kind)
   await shop.break()

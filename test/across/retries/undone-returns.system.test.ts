@@ -97,6 +97,50 @@ it('lets only a retry by id send a withheld call', async () => {
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
 
+it.each(['outbox', 'fulfill'])('repeats no uncertain call of %s after a refund', async (kind) => {
+  const shop = await open(kind)
+  const call = async () => void (await shop.pool.query(`insert into shop.served values ('paid')`))
+  const { orders } = shopOptions(release, shop)
+  const fulfill = ({ order, outbox }) => outbox.add({ to: 'mail', key: order.id, body: {} })
+  shop.options = {
+    destinations: { mail: release.custom({ contract: { idempotency: 'key' }, call }) },
+    ...(orders && { orders: { ...orders, fulfill, changed() {} } }),
+  }
+  shop.app = shop.instance(release)
+  await shop.break()
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(5 * minute)
+  const [id] = await shop.column('select operation_id from outbox_operations')
+  for (const target of ['--destination mail', id]) {
+    expect([await shop.served(), await shop.problems()]).toEqual([[], ['operation_uncertain']])
+    await command(shop, `outbox retry ${target} --reason fixed`)
+    await shop.wait(2 * minute)
+  }
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})
+
+it.each([0, 900])('withholds a sale during a pending refund of all but %i', async (first) => {
+  const shop = await open('inTransaction')
+  const { paymentIntent } = await shop.failSale()
+  if (first > 0) shop.stripe.refund({ paymentIntent, amount: first })
+  const { id } = shop.stripe.refund({ paymentIntent, amount: 4900 - first, status: 'pending' })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(10 * minute, 5 * minute)
+  expect(await shop.served()).not.toContain('paid')
+  await command(shop, 'billing sync --apply --reason catalogue')
+  await shop.cron()
+  expect(await shop.served()).not.toContain('paid')
+
+  shop.stripe.failRefund(id)
+  await shop.deliver()
+  expect(await shop.served()).toContain('paid')
+})
+
 it.each(['suspend', 'keep'])(
   'withholds a sale during a dispute with %s',
   async (openDispute) => {

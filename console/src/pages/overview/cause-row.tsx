@@ -9,7 +9,7 @@ import { shortCount, shortId } from '../../figures.ts'
 import { linkOf, linkTo } from '../../links.ts'
 import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
-import { adviceText } from '../../words.ts'
+import { adviceText, plainTitle } from '../../words.ts'
 import type { Overview } from '../types.ts'
 
 type Cause = Overview['causes'][number]
@@ -38,9 +38,7 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
   const to = useBuyersPage(cause) ?? pageOf(cause)
   // Only a developer knows the hook's name, so that opens with the advice.
   const isHook = cause.code === 'hook_fails'
-  const title = visibleText(
-    isHook ? cause.title.replace(/^.* fails/s, 'The app fails') : cause.title,
-  )
+  const title = plainTitle(cause.title)
   const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
   const button = `button small cause-button${isFirst ? ' primary' : ''}`
   // Several failed events can belong to one order, and the title counts the orders.

@@ -7,7 +7,7 @@ import { PaymentLine } from '../../components/payment-line.tsx'
 import { linkOf, linkTo } from '../../links.ts'
 import { useMay, useSession } from '../../session.tsx'
 import { visibleText } from '../../visible-text.ts'
-import { adviceText, wordsOf } from '../../words.ts'
+import { adviceText, plainTitle, wordsOf } from '../../words.ts'
 import { ReplayDialog } from '../event/acts.tsx'
 import { RedecideDialog } from '../event/redecide.tsx'
 import { RepairDialog } from '../finding/repair.tsx'
@@ -45,11 +45,16 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
   )
 }
 
+/** Outside a sale's details, an error stays on the page that "Details" opens. */
 function Words({ of: problem }: { of: Problem }): ReactNode {
+  const isPlain =
+    problem.sale_id === undefined && (problem.kind === 'operation' || problem.fix === 'replay')
   return (
     <>
       {problem.title === undefined ? (
         <strong>{visibleText(problem.cause)}</strong>
+      ) : isPlain ? (
+        <strong>{plainTitle(problem.title)}.</strong>
       ) : (
         <>
           <strong>{visibleText(problem.title)}.</strong> {visibleText(problem.cause)}

@@ -58,6 +58,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
   },
   quantity_differs: {
     ...contradiction('medium'),
+    label: 'quantity differs from the bill',
     meaning:
       "A subscription's items differ from what its period was billed for, or were upgraded at the provider during the [free days of a move](../guides/changing-providers.md#5-give-the-others-a-button).",
     cause: 'The subscription has {has}, but billed {paid_for}.',
@@ -67,6 +68,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
   },
   credits_differ: {
     ...contradiction('medium'),
+    label: 'credits and payments disagree',
     meaning: 'The credits of a subscription or purchase do not match the money kept.',
     cause: 'The customer got {has}, but paid for {paid_for}.',
     plainCause: 'The credits of a subscription or purchase do not match the money kept.',
@@ -75,6 +77,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
   },
   record_differs: {
     ...contradiction('medium'),
+    label: 'sale recorded differently from the provider',
     meaning:
       'A sale, its refunds or a subscription was recorded differently from what the provider sent.',
     cause: 'The ledger has {recorded}, but the provider sent {stated}.',
@@ -102,6 +105,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
   },
   paid_time_cut: {
     ...contradiction('high'),
+    label: 'subscription ends before its paid time',
     meaning:
       'A subscription ends, or has ended, more than a day before the date up to which its plan is paid.',
     cause: 'The customer paid for {paid_for}, but has {has}.',

@@ -10,7 +10,7 @@ import type { SaleFacts } from '../facts.ts'
 import { commandOf } from '../routing.ts'
 import { addReturns } from './add-returns.ts'
 import { SaleChanges } from './changes.ts'
-import type { SaleRecord } from './record.ts'
+import { standingOfSale, type SaleRecord } from './record.ts'
 import { isReturned } from './skipped-paid.ts'
 
 export type RetryStep = 'withhold' | 'resume'
@@ -41,14 +41,22 @@ export function retryStep(
   return wasWithheld && hasReturns && order.subject !== null ? 'resume' : undefined
 }
 
+/** Whether a refund has failed or a dispute has ended, and none is open. Without that, a withheld sale's refund is pending. */
+export function isReturnUndone({ refunds, disputes }: SaleRecord): boolean {
+  if (disputes.values().some(({ status }) => status === 'open')) return false
+  return disputes.size > 0 || refunds.values().some(({ failed }) => failed)
+}
+
 /** A record does not show a pending refund. */
 function isGoingBack(catalogue: Catalogue, record: SaleRecord, facts: SaleFacts): boolean {
   const pending = (facts.refunds ?? []).filter(
     ({ id, status }) => status === 'pending' && !record.refunds.has(id),
   )
+  const { returned } = standingOfSale(catalogue, record)
+  const expected = pending.reduce((sum, { money }) => sum + money.amount, returned)
   return (
     isReturned(catalogue, record) ||
-    pending.some(({ money }) => money.amount >= record.total) ||
+    (pending.length > 0 && expected >= record.total) ||
     [...record.disputes.values()].some(({ status }) => status === 'open' || status === 'lost')
   )
 }

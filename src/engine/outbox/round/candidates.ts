@@ -109,9 +109,6 @@ export interface SortedCandidates {
 /** The net under operations that wait for an earlier one: its end makes them due at once. */
 const blockedMs = 30_000
 
-/** A call that fails in passing is simply repeated, as if it had been sent just before the refund. */
-const uncheckedMs = 60_000
-
 /** Sorts what is due; locks the orders of those that make sense only in some states of them. */
 export async function sortCandidates(
   ctx: DispatchContext,
@@ -125,10 +122,10 @@ export async function sortCandidates(
   const postponed: Postponed[] = []
   const traits = traitsOf(ctx.destination)
   const orders = await lockOrders(ctx.db.schema, tx, due)
-  const retries = due.filter(
-    ({ isLate, ageMs, standing, blocked }) =>
-      isLate && ageMs > uncheckedMs && !standing.uncertain && !blocked,
-  )
+  // A lookup delivers nothing. An uncertain call that moves money may itself have made the refund.
+  const mayDeliver = (standing: OperationStanding): boolean =>
+    !standing.uncertain || (!traits.isUnrepeatable && planOf(standing, traits).act === 'call')
+  const retries = due.filter((each) => each.isLate && !each.blocked && mayDeliver(each.standing))
   const ids = retries.map(({ operationId }) => operationId)
   const returnedIds = await returnedOperations(ctx.db.schema, tx, ids)
   const returned = due.filter(({ operationId }) => returnedIds.has(operationId))

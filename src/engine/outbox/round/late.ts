@@ -25,7 +25,7 @@ export async function lateProofs(
       from unnest($1::uuid[], $2::integer[]) as k(operation_id, key_generation)
       cross join lateral (
         select w.receipt from ${s}outbox_attempts a
-        cross join lateral (select * from ${s}outbox_answers w where w.attempt_id = a.attempt_id offset 0) w
+        cross join lateral (select receipt, late, outcome from ${s}outbox_answers w where w.attempt_id = a.attempt_id offset 0) w
         where a.operation_id = k.operation_id and a.key_generation = k.key_generation
           and w.late and w.outcome = 'sent'
         order by a.number desc limit 1) p`,

@@ -132,7 +132,10 @@ export async function writeUncalled(
   ])
 }
 
-/** They become dead, and are looked at again in an hour, because a refund can fail and a dispute can be won. */
+/**
+ * They become dead, and are looked at again in an hour, because a refund can fail and a dispute can be won. One that may
+ * have happened stays uncertain, and waits for an operator.
+ */
 async function stopReturned(
   ctx: DispatchContext,
   tx: Executor,
@@ -140,18 +143,19 @@ async function stopReturned(
 ): Promise<void> {
   if (returned.length === 0) return
   const s = ctx.db.schema
-  const found = returned.map(({ operationId, orderId, attempts }): OperationFinding => {
+  const found = returned.map(({ operationId, orderId, attempts, standing }): OperationFinding => {
     const figures = {
       operation: operationId,
       destination: ctx.name,
       attempts,
       cause_code: 'returned',
     }
-    return { kind: 'operation_dead', operationId, orderId, figures }
+    const kind = standing.uncertain ? 'operation_uncertain' : 'operation_dead'
+    return { kind, operationId, orderId, figures }
   })
   const stopped = {
     name: 'stopped',
-    sql: `stopped as (update ${s}outbox_operations set state = 'dead', next_attempt_at = null, flagged = true,
+    sql: `stopped as (update ${s}outbox_operations set state = case state when 'uncertain' then state else 'dead' end, next_attempt_at = null, flagged = true,
         last_error = :2::text, error_code = ${storedCodeSql("'returned'", ':2::text')}
       where operation_id = any (:1::uuid[]) returning 1)`,
     values: [found.map(({ operationId }) => operationId), 'its payment was refunded or disputed'],
@@ -160,7 +164,9 @@ async function stopReturned(
   await scheduleCalls(
     s,
     tx,
-    found.map(({ operationId }) => ({ operationId, inMs: 3_600_000 })),
+    found.flatMap(({ kind, operationId }) =>
+      kind === 'operation_dead' ? { operationId, inMs: 3_600_000 } : [],
+    ),
   )
 }
 

@@ -2,6 +2,7 @@
  * Keeps a retry from doing what has become wrong since its event first failed. A first attempt needs no query here.
  *
  * - A handler stops if its payment is refunded in full or disputed, and its event is dead until that is undone.
+ * - So does the app's own workflow, from its first slow retry on. Before that, it gets its events as they come.
  * - A handler's slow retry stops if a later event about the same object has succeeded.
  * - `orders` and billing learn of such a refund or dispute, and then only record the money.
  */
@@ -38,35 +39,47 @@ export async function stoppedHandlers(
 ): Promise<Stops> {
   const retries = resolved.filter(({ event }) => mayRepeat(claimedOf(event).row, event))
   const companions = await dueCompanions(s, tx, retries)
+  const own = new Set(retries.filter(isOwnWorkflow).map(({ event }) => event))
+  const isSlow = (event: InboxEvent): boolean => claimedOf(event).row.waitsFor === slowRetryMark
   const events = retries.flatMap(({ kind, event }) =>
-    kind === 'plain' || companions.has(event) ? event : [],
+    kind === 'plain' || companions.has(event) || own.has(event) ? event : [],
   )
   if (events.length === 0) return new Map()
   const rows = await tx.query<{ stop: Stop | null }>({
     text: `select case when not has_failed and (f.retry_until = ${overruledSql} or f.event_key is null and not is_plain) then null
+        when not has_handler and not is_slow and f.is_returned is not true then null
         when takes_money and coalesce(${s}is_payment_returned(key, null), f.is_returned) then 'returned'
-        when is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
-      from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[], $5::boolean[]) with ordinality as k(key, takes_money, is_slow, has_failed, is_plain, place)
+        when has_handler and is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
+      from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[], $5::boolean[], $6::boolean[])
+        with ordinality as k(key, takes_money, is_slow, has_failed, is_plain, has_handler, place)
       left join lateral (select * from ${s}event_failures where event_key = key offset 0) f on true order by place`,
     values: [
       events.map(({ key }) => String(key)),
       events.map(({ source }) => traitsOf(baseProvider(source.provider))?.takesMoney !== false),
-      events.map((event) => claimedOf(event).row.waitsFor === slowRetryMark),
+      events.map(isSlow),
       events.map((event) => hasFailed(claimedOf(event).row)),
       events.map((event) => !companions.has(event)),
+      events.map((event) => companions.has(event) || !own.has(event)),
     ],
   })
   const stops = new Map(
     events.flatMap((event, index) => (rows[index]?.stop ? [[event, rows[index].stop]] : [])),
   )
   // `orders` or billing must still record such an event.
-  const shared = [...stops.keys()].filter((event) => companions.has(event))
+  const shared = [...stops.keys()].filter(
+    (event) => companions.has(event) && !(own.has(event) && isSlow(event)),
+  )
   if (shared.length > 0)
     await tx.query({
       text: `select ${s}copy_event(key, $2) from unnest($1::bigint[]) key`,
       values: [shared.map(({ key }) => String(key)), withoutHandler],
     })
   return stops
+}
+
+/** A mirror is left out, because it applies the provider's present state. */
+function isOwnWorkflow(each: Resolved): boolean {
+  return each.kind === 'claim' && !each.candidate.workflow.builtIn && !each.candidate.handler.mirror
 }
 
 export function deadIfStopped(resolved: Resolved, stops: Stops): Resolved {

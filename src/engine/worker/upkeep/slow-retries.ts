@@ -7,7 +7,12 @@
 import { isSettledEventSql, reopenDueSql } from '../../../base/core/finding-states.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import type { Job } from '../../../base/runtime/jobs.ts'
-import { isFinishedSql, isOwnedSql, isRetriedWhenDeadSql } from '../../inbox/event-failures.ts'
+import {
+  hasUnguardedWorkerSql,
+  isFinishedSql,
+  isOwnedSql,
+  isRetriedWhenDeadSql,
+} from '../../inbox/event-failures.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
 import { isRestoreOpenSql } from '../../ledger/restore-open.ts'
 import type { RestoreGuard } from '../claim/restore-check.ts'
@@ -71,13 +76,14 @@ function releasedSql(s: string): string {
  * cannot lock its row. A worker of 0.12.0 lacks the guards, so while one runs, an event that needs them stays dead.
  */
 function sendSql(s: string): string {
-  const needsGuard = `${s}is_payment_returned(event_key, case when ${isOwnedSql('l')} then order_id end) is true or ${s}is_overtaken(event_key)`
+  const needsGuard = `${s}is_payment_returned(event_key, case when ${isOwnedSql('l')} then order_id end) is true or ${s}is_overtaken(event_key)
+    or exists (select from ${s}event_failures x where x.order_id = l.order_id and x.done_effects <> '{}')`
   return `with locked as materialized (
       select f.* from ${s}event_failures f join ${s}inbox_dead dead using (event_key)
       where event_key = any ($1::bigint[]) and f.tried_at < now() - interval '30 seconds' and ${isCandidateSql(s)}
       order by event_key for update of f, dead skip locked),
     taken as (delete from ${s}inbox_dead where event_key = any (array(select event_key from locked l where case
-        when exists (select from ${s}processes where not guards_retries and seen_at > now() - interval '30 seconds') then not (${needsGuard}) else true end))
+        when ${hasUnguardedWorkerSql(s)} then not (${needsGuard}) else true end))
       returning event_key, received_on, attempts, died_at),
     noted as (update ${s}event_failures f set tried_at = now(), probed_at = case when $2::boolean then now() else f.probed_at end,
         is_sent = t.event_key is not null, died_at = t.died_at

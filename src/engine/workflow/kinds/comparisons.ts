@@ -21,6 +21,7 @@ type ComparisonKind =
 export const comparisonKinds: KindTable<ComparisonKind> = {
   event_missing: {
     ...lag('medium'),
+    label: 'a webhook was missed',
     meaning: 'Reconciliation recovered a missed event.',
     cause: 'A webhook from the provider never arrived.',
     advice:
@@ -65,6 +66,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   order_stuck: {
     ...lag('low'),
+    label: 'order makes no progress',
     meaning: 'An order had no activity for `reconcile.stuckAfterMs`.',
     cause: 'The order has been waiting for payment for too long.',
     advice: 'Dismiss this if the buyer abandoned the checkout.',
@@ -114,6 +116,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   malformed_record: {
     ...contradiction('medium'),
+    label: 'provider’s record cannot be read',
     meaning: 'A provider record is invalid. Other records continue. Deep and manual runs retry it.',
     cause: 'The provider returned a record that cannot be read.',
     advice:
@@ -131,6 +134,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   order_unreadable: {
     ...contradiction('high'),
+    label: 'order cannot be checked',
     isCondition: true,
     meaning:
       "An order's stored data made a check fail. The run skips that order, and its other problems stay as they are.",

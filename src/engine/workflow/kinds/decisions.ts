@@ -77,6 +77,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   foreign_account: {
     ...contradiction('high'),
+    label: 'payment from the wrong account',
     meaning:
       "The event's account is not allowed. Or a [merchant](../guides/merchants.md#ordersaccounts) has paid an order whose row does not name it, or has a [sale](../guides/checkout.md#choose-your-sales) that `creates` gives to another. Nothing was granted. See [allowing an account](../operations/security.md#the-webhook-endpoint).",
     cause: 'Payment rejected: it went to another provider account.',
@@ -96,6 +97,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   over_refunded: {
     ...contradiction('high'),
+    label: 'refund does not match its payment',
     meaning:
       'A refund exceeds its payment and was not recorded, or a recorded refund failed at the provider.',
     cause: 'The refunds recorded here do not fit the payment.',
@@ -145,6 +147,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   two_claims: {
     ...contradiction('high'),
+    label: 'payment claimed twice',
     meaning: 'Two workflows or orders claim one event. Nothing was granted.',
     cause: 'Two workflows or orders claim the same event, so nothing was granted.',
     advice: 'Have a developer decide which one it belongs to, and return notOurs from the other.',
@@ -153,6 +156,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   order_differs: {
     ...contradiction('medium'),
+    label: 'order opened with other details',
     meaning: '`openOrder` was repeated with other values. The order is unchanged.',
     cause: 'The app opened this order again with other values. The first values still count.',
     advice: 'Compare the two checkouts.',

@@ -4,6 +4,7 @@ import { contradiction, type KindTable } from './kind.ts'
 export const handlerKinds: KindTable<'handler_removed' | 'sale_unhandled'> = {
   handler_removed: {
     ...contradiction('high'),
+    label: 'webhooks no longer processed',
     meaning:
       'Events were ignored or lost whose type had a handler. See [adding and removing handlers](../guides/handlers.md#adding-and-removing-handlers).',
     cause:

@@ -25,6 +25,7 @@ type OperationKind =
 export const operationKinds: KindTable<OperationKind> = {
   wait_overdue: {
     ...lag('medium'),
+    label: 'waiting too long',
     meaning:
       'An event is waiting past its deadline, or a sale or subscription has no subject five minutes after its payment. See the [runbook](../runbooks/waits-overdue.md).',
     cause: waitCause,
@@ -34,6 +35,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   dead_event: {
     ...lag('high'),
+    label: 'processing failed',
     meaning: 'An event is in the dead letter queue.',
     cause: 'An event failed on every attempt, so its work is not done.',
     advice: deadAdvice,
@@ -42,6 +44,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   event_stuck: {
     ...lag('high'),
+    label: 'processing is stuck',
     isCondition: true,
     meaning:
       'Workers have put an event back for 30 minutes without an attempt, or its function has waited for locks that long.',
@@ -67,6 +70,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   operation_dead: {
     ...contradiction('high'),
+    label: 'message or request not sent',
     isCondition: true,
     meaning: 'An operation was rejected, or has failed every attempt.',
     cause: 'A message or request could not be sent.',
@@ -81,12 +85,15 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   operation_uncertain: {
     ...lag('high'),
+    label: 'message or request unconfirmed',
     isCondition: true,
     meaning:
       "An operation's outcome is unknown. See [how to resolve it](../operations/on-call.md#uncertain-operations).",
     cause: 'A message or request got no clear response, so it may or may not have happened.',
-    advice:
-      'Check with its receiver, and then resolve or retry the operation, as with hookledger outbox resolve.',
+    advice: ({ cause_code: code }) =>
+      code === 'returned'
+        ? 'It is not repeated, because its payment was refunded or disputed. Check with its receiver, and then resolve or discard it, as with hookledger outbox resolve. To send it anyway, retry this one operation.'
+        : 'Check with its receiver, and then resolve or retry the operation, as with hookledger outbox resolve.',
     unserved: 'the outcome of its outbox operation is unknown',
     isUnservedDespiteAccess: true,
   },
@@ -111,6 +118,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   api_version_differs: {
     ...contradiction('low'),
+    label: 'provider uses another API version',
     isCondition: true,
     meaning:
       'Events use another API release, or Polar has removed the requested one. Processing continues.',
@@ -123,6 +131,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   environment_differs: {
     ...contradiction('high'),
+    label: 'live payments reached a test system',
     meaning:
       'Live events of one day reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
@@ -135,6 +144,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   thin_events: {
     ...contradiction('high'),
+    label: 'webhooks lack their details',
     isCondition: true,
     meaning: 'Stripe sends thin events.',
     cause: 'Stripe sends thin events, which lack the data that is needed.',
@@ -142,6 +152,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   key_refused: {
     ...contradiction('high'),
+    label: 'provider refuses the API key',
     isCondition: true,
     meaning: 'The API key is invalid, lacks a permission, or is for another mode or account.',
     cause: 'The provider refused the API key, so lost webhooks are not recovered.',
@@ -153,6 +164,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   account_unreadable: {
     ...contradiction('medium'),
+    label: 'a merchant’s account cannot be read',
     isCondition: true,
     meaning:
       "One [merchant's](../guides/merchants.md) records cannot be read: its key is revoked or of the other mode, it has disconnected, or the provider does not respond.",
