@@ -34,7 +34,13 @@ const subscription = owned.extend({
   ),
   current_billing_period: period,
   scheduled_change: optional(z.object({ action: z.string(), effective_at: time })),
-  fetched: optional(z.object({ email: optional(z.string()), transactions: z.array(z.unknown()) })),
+  fetched: optional(
+    z.object({
+      email: optional(z.string()),
+      transactions: z.array(z.unknown()),
+      withBills: optional(z.boolean()),
+    }),
+  ),
 })
 
 function opening(
@@ -149,7 +155,10 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
     const { data } = await api.get<{ data: Json }>(path`/subscriptions/${object.value}`)
     const needsBills = withBills || data['status'] === 'past_due' || data['status'] === 'paused'
     const transactions = needsBills ? await recentTransactions(api, object.value) : []
-    return { ...data, fetched: { email: await emailOf(api, search, data), transactions } }
+    return {
+      ...data,
+      fetched: { email: await emailOf(api, search, data), transactions, withBills },
+    }
   },
   read(object) {
     const { id, fetched, items, scheduled_change: change, ...current } = read(subscription, object)
@@ -163,7 +172,8 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
         resume: false,
       })
     const bills = fetched?.transactions.flatMap((each) => billsOf(each, words)) ?? []
-    const hasBills = fetched && (bills.length > 0 || status === 'past_due' || status === 'paused')
+    const isStopped = status === 'past_due' || status === 'paused'
+    const hasBills = fetched && (fetched.withBills === true || bills.length > 0 || isStopped)
     return {
       id,
       buyer: { metadata: current.custom_data, email: fetched?.email },

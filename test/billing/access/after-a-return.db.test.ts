@@ -219,16 +219,16 @@ describe('the free days of a move', () => {
 
   describe('beside a duplicate that was refunded', () => {
     /** Ada pays a second checkout `days` after the first, and moves once the owner has undone it. */
-    async function movedAfterDuplicate(days) {
+    async function movedAfterDuplicate(days, duplicate = {}) {
       const shop = await open({ from: 'paddle', to: 'stripe' })
       const successUrl = 'https://shop.example/thanks'
       const asked = { subject, product: 'pro', price: '1004', successUrl }
-      const { id } = await shop.billing.checkout(asked)
+      const { id } = await shop.billing.checkout({ ...asked, ...duplicate })
       await shop.start({ interval: 'year', days })
       const second = shop.old.pay(id)
       await shop.deliver()
       expect(second.subscription).not.toBe(shop.first.subscription)
-      shop.old.refund(second.sale, 1000)
+      shop.old.refund(second.sale, 1000 * (duplicate.quantity ?? 1))
       shop.old.end(second.subscription)
       await shop.cancelOld()
       await shop.checkout()
@@ -247,6 +247,19 @@ describe('the free days of a move', () => {
         status: 'past_due',
         entitlements: { seats: 1 },
       })
+    })
+
+    test('stay without a problem if the duplicate had more seats', async () => {
+      const shop = await movedAfterDuplicate(1, { quantity: 3 })
+      expect(await seen(shop)).toEqual([[], 1])
+    })
+
+    test('stay if most of the first payment is refunded, but not all', async () => {
+      const shop = await movedAfterDuplicate(1)
+      await refund(shop, 600)
+      await shop.billing.cancel({ subject, key: 'cancel' })
+      await shop.deliver()
+      expect(await shop.seats()).toBe(1)
     })
 
     test('end with the first payment', async () => {

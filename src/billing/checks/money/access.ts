@@ -156,7 +156,9 @@ function withoutUnproven({ state, sales }: Subscription, bills: Bill[]): Bill[] 
 function billOf(sale: Sale, fetched?: Bill): Bill {
   const { id, lines, total, paidAt } = sale
   // A bill is not believed to be returned if the provider's own bodies show no refund at all.
-  const mayBeReturned = sale.statedReturns?.length !== 0
+  // One that only credit has paid can be gone with the payment that left this credit.
+  const isCredited = total <= Math.max(0, -(sale.balance ?? 0))
+  const mayBeReturned = sale.statedReturns?.length !== 0 || isCredited
   const isReturned =
     (fetched?.isReturned === true && mayBeReturned) || (total > 0 && returnedAmount(sale) >= total)
   // Without its bill, a change of unknown share may add to the earlier lines or replace them.

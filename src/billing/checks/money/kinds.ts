@@ -92,8 +92,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     meaning: "The customer's balance was credited for time that was not paid, or was refunded.",
     cause: 'The customer got {has}, but paid for {paid_for}. Clear it at the provider.',
     plainCause: 'A customer’s balance was credited for time that was not paid, or was refunded.',
-    advice:
-      "Clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this.",
+    advice: `Clear what is left of that amount from the customer's balance at the provider, or it pays their next invoices and checkouts. If it alone has paid an invoice, collect that money, or end the subscription and take the invoice's credits with "hookledger credits take-back". Then dismiss this.`,
   },
   cancellation_failed: {
     ...contradiction('high'),

@@ -11,6 +11,7 @@ import type { BoughtPeriod, PaidSubscription, SubscriptionSale } from './payment
 
 type PeriodSale = SubscriptionSale & { readonly period: BoughtPeriod }
 type BoughtLine = BoughtPeriod['lines'][number]
+type Units = Pick<BoughtLine, 'product' | 'quantity'>
 
 /** So much time may run out without a problem after a partial refund, or one that billing may not act on. */
 const quietMs = 31 * dayMs
@@ -71,27 +72,33 @@ function refundedPeriod(
   const elsewhere = all.filter((each) => each.source !== billed.source)
   // After a move, the former source's payment also covers this subscription, even if that one has ended.
   const former = elsewhere.filter((each) => all.indexOf(each) < all.indexOf(billed))
-  const keptEndMs = (each: PaidSubscription): number =>
-    Math.min(paidByOthersMs([each], period), unrefundedEndMs(each))
-  const formerEnds = new Map(former.map((each) => [each, keptEndMs(each)]))
-  // If this sale was a duplicate, a mover's time rests on the other payment at its source.
+  const keptEndMs = (each: PaidSubscription, lines: readonly Units[]): number =>
+    Math.min(paidByOthersMs([each], lines), unrefundedEndMs(each))
+  const formerEnds = new Map(former.map((each) => [each, keptEndMs(each, period.lines)]))
   const siblings = all.filter((each) => each !== billed && each.source === billed.source)
   // A refund of the time that another source was paid for leaves the rest covered.
   const overlapMs = elsewhere
     .map((each) => paidAtBothMs(billed, period, each, formerEnds.get(each)))
     .reduce((sum, ms) => sum + ms, 0)
   const units = keptUnits(billed.sales)
-  const others = all.filter((each) => each !== billed && each.state !== 'ended')
+  const running = all.filter((each) => each !== billed && each.state !== 'ended')
   return runningOn(all, billed, period).map((subscription) => {
     const isOwn = subscription === billed
     const share = keptShareOf(sale, subscription, billed)
     const shareEndMs = share && period.startMs + (period.endMs - period.startMs) * share + overlapMs
-    const otherEnds = [...formerEnds.values(), ...(isOwn ? [] : siblings.map(keptEndMs))]
+    // A mover may have paid for added seats, and if this sale was a duplicate, for all at its source.
+    const payers = isOwn ? [] : [subscription, ...siblings]
+    const held = subscription.memo?.items ?? period.lines
+    const otherEnds = [...formerEnds.values(), ...payers.map((each) => keptEndMs(each, held))]
+    const moversUnits = payers
+      .flatMap(({ sales }) => keptUnits(sales))
+      .filter(({ plan }) => period.lines.some((line) => line.plan === plan))
     const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...otherEnds)
     // Some of the seats or items are paid until `keptMs`, and all of them until `wholeMs`.
-    const keptMs = Math.max(paidUntilMs(units), coveredMs)
+    const keptMs = Math.max(paidUntilMs([...units, ...moversUnits]), coveredMs)
     const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(billed, period, subscription))
-    const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
+    const others = running.filter((each) => !payers.includes(each))
+    const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period.lines))
     const isPartlyPaid = keptMs > wholeMs
     // Where billing ends the access by itself, a problem would only be open until the next fetch.
     const isUrgent = isWhollyReturned(sale) && (!isOwn || isPartlyPaid)
@@ -281,8 +288,8 @@ function wholeUntilMs(
   return Math.min(...ends)
 }
 
-/** Until when other subscriptions have paid for each of the period's products, with at least as many units. */
-function paidByOthersMs(others: readonly PaidSubscription[], { lines }: BoughtPeriod): number {
+/** Until when other subscriptions have paid for each of these products, with at least as many units. */
+function paidByOthersMs(others: readonly PaidSubscription[], lines: readonly Units[]): number {
   const units = others.flatMap(({ sales }) => keptUnits(sales))
   const ends = lines.map(({ product, quantity }) =>
     paidUntilMs(units.filter((each) => each.product === product && each.quantity >= quantity)),

@@ -6,19 +6,20 @@
  * if that pays for only some of the seats. `refunded_but_running` reports what this rule leaves.
  *
  * What such a payment has led to goes with it: the grace period after it, the periods that its credit pays for, and the
- * free days that `billing.checkout` gave for it at another source. A subscription that the new provider has imported is
- * only reported. Nothing but dates links it to the old payment, and it looks like a paid one whose sale has not arrived.
+ * time that a mover has for it at another source, by an import or as the free days of `billing.checkout`. Credit that
+ * pays for another subscription is only reported, as `balance_unbacked`. The owner can change a balance without an
+ * event, so no sale shows whose money it holds by then.
  */
 import type { Lookup } from '../../../engine/workflow/define/built-in.ts'
 import type { AnyEvent } from '../../../engine/workflow/workflow.ts'
 import { unlessUnreadable } from '../context.ts'
-import type { Subscription } from '../facts.ts'
+import type { Bill, Subscription } from '../facts.ts'
 import type { BillingSetup } from '../routing.ts'
 import type { SubscriptionContext } from './bills.ts'
-import type { Followed } from './input.ts'
+import type { Followed, SubscriptionInput } from './input.ts'
 import type { Memo } from './memo.ts'
 import { periodSlackMs } from './paid-time.ts'
-import { isMostlyKept, readPaidSubscriptions } from './payments.ts'
+import { readPaidSubscriptions } from './payments.ts'
 import type { PaidSubscription, SubscriptionSale } from './payments.ts'
 import { isWhollyReturned, refundedTimes } from './refunded-time.ts'
 
@@ -30,8 +31,7 @@ export function withPayments(setup: BillingSetup, lookup: Lookup<AnyEvent>): Loo
       const { subject, hasLostSale, memo } = contexts[index] ?? {}
       if (fetched === undefined || subject == null) return undefined
       const read = unlessUnreadable(() => setup.adapter.subscriptions.read(fetched, event))
-      if (read?.status === 'trialing') return memo?.hasFreeDays ? subject : undefined
-      if (read?.status !== 'active' && read?.status !== 'past_due') return undefined
+      if (read === undefined || (read.status === 'ended' && !memo?.hasPaidTime)) return undefined
       return hasLostSale || memo?.hasFreeDays || !renews(read) ? subject : undefined
     })
     const asked = subjects.filter((subject) => subject !== undefined)
@@ -65,7 +65,10 @@ export function returnedAccess(followed: Followed): Pick<Memo, 'returned' | 'has
   const { payments = [], memo } = input.context ?? {}
   const isRenewing = renews(subscription)
   const dueMs = Date.parse(subscription.periodEnd ?? subscription.endsAt ?? '') - periodSlackMs
-  if (to !== (billed === own ? 'active' : 'trialing') || !((last.period?.endMs ?? 0) >= dueMs)) {
+  // Free days are a trial. An import can be one too.
+  const isOnFreeDays = billed !== own && own.memo?.hasFreeDays === true
+  const isRunning = to === 'trialing' ? billed !== own : to === 'active' && !isOnFreeDays
+  if (!isRunning || !((last.period?.endMs ?? 0) >= dueMs)) {
     // A later period has begun, whose sale may only not have arrived. Ended access waits if the provider shows no payment.
     const isUnpaid = to === 'active' && subscription.isPaidUp === false && !subscription.pause
     return isUnpaid && memo?.returned ? { returned: { ...memo.returned, renews: isRenewing } } : {}
@@ -88,18 +91,34 @@ export function returnedAccess(followed: Followed): Pick<Memo, 'returned' | 'has
   return { returned: { at: time.paidUntil ?? since.toISOString(), renews: isRenewing } }
 }
 
+/** Counts the bills that only the credit of a returned payment has paid as returned, so that they leave no paid time. Pure. */
+export function withCreditedBills(
+  subscription: Subscription,
+  { order, context }: SubscriptionInput,
+): Subscription {
+  const own = context?.payments?.find((each) => each.order === order.id)
+  if (own === undefined || subscription.bills === undefined) return subscription
+  const gone = withCreditedSales(own.sales, (sale) => givesNoTime(sale, renews(subscription)))
+  const credited = [...gone].filter((sale) => !isWhollyReturned(sale)).map(({ bill }) => bill.id)
+  const bills = subscription.bills.map((bill) =>
+    credited.includes(bill.id) ? { ...bill, isReturned: true } : bill,
+  )
+  return { ...subscription, bills }
+}
+
+function givesNoTime(sale: SubscriptionSale, mayBeGoodwill: boolean): boolean {
+  return isWhollyReturned(sale) && (sale.isLost || !(mayBeGoodwill || sale.isGift))
+}
+
 /** Undefined unless the payment for the latest period that was bought has gone back. */
 function lastReturned({ input, subscription }: Followed): Returned | undefined {
   const { payments = [] } = input.context ?? {}
   const own = payments.find(({ order }) => order === input.order.id)
   if (own === undefined) return undefined
-  const billed = formerOf(own, payments) ?? own
+  const billed = formerOf(own, subscription, payments) ?? own
   // Free days are given only for a subscription that is set to end.
-  const mayBeGoodwill = billed === own && renews(subscription)
-  const gone = withCreditedSales(
-    billed.sales,
-    (sale) => isWhollyReturned(sale) && (sale.isLost || !(mayBeGoodwill || sale.isGift)),
-  )
+  const mayBeGoodwill = (billed === own || !own.memo?.hasFreeDays) && renews(subscription)
+  const gone = withCreditedSales(billed.sales, (sale) => givesNoTime(sale, mayBeGoodwill))
   const startMs = Math.max(...billed.sales.map(({ period }) => period?.startMs ?? 0))
   const latest = billed.sales.filter(({ period }) => period?.startMs === startMs)
   const last = latest.findLast((sale) => gone.has(sale))
@@ -107,27 +126,44 @@ function lastReturned({ input, subscription }: Followed): Returned | undefined {
 }
 
 /**
- * The subscription at another source whose payment gave this one its free days, until this one has bought a period.
- * The latest can be a refunded duplicate, so one whose period ends with the free days comes first, and of those a kept one.
+ * The subscription at another source whose payment this one runs on, until this one has bought a period. The latest
+ * can be a refunded duplicate, so one whose period ends with the unpaid days comes first, and of those a kept one.
  */
 function formerOf(
   own: PaidSubscription,
+  subscription: Subscription,
   all: readonly PaidSubscription[],
 ): PaidSubscription | undefined {
-  if (own.memo?.hasFreeDays !== true || own.sales.some(({ period }) => period)) return undefined
+  const hasFreeDays = own.memo?.hasFreeDays === true
+  if (own.sales.some(({ period }) => period)) return undefined
+  if (!hasFreeDays && !isUnbilled(own, subscription)) return undefined
   const hasBoughtPlan = ({ period }: SubscriptionSale): boolean =>
     period?.lines.some(({ plan }) => own.plans.includes(plan)) === true
-  const trialEndMs = Date.parse(own.memo.trialEnd ?? '')
+  // An import's first charge is due at the end of its period, or at the start of the one that has failed.
+  const { periodStart, periodEnd, status } = subscription
+  const importEnd = status === 'past_due' ? periodStart : periodEnd
+  const endMs = Date.parse((hasFreeDays ? own.memo?.trialEnd : importEnd) ?? '')
   const hasBoughtDays = (sale: SubscriptionSale): boolean =>
-    hasBoughtPlan(sale) && Math.abs((sale.period?.endMs ?? 0) - trialEndMs) <= periodSlackMs
+    hasBoughtPlan(sale) && Math.abs((sale.period?.endMs ?? 0) - endMs) <= periodSlackMs
   const earlier = all.slice(0, all.indexOf(own)).filter(({ source }) => source !== own.source)
   const latestWith = (matches: typeof hasBoughtPlan): PaidSubscription | undefined =>
     earlier.findLast(({ sales }) => sales.some(matches))
   return (
-    latestWith((sale) => hasBoughtDays(sale) && isMostlyKept(sale)) ??
+    latestWith((sale) => hasBoughtDays(sale) && !givesNoTime(sale, false)) ??
     latestWith(hasBoughtDays) ??
-    latestWith(hasBoughtPlan)
+    (hasFreeDays ? latestWith(hasBoughtPlan) : undefined)
   )
+}
+
+/**
+ * Whether its provider has taken no money for it, as after an import. Only the bills can show that, because a paid
+ * subscription whose sale has not arrived looks the same.
+ */
+function isUnbilled({ sales, memo }: PaidSubscription, subscription: Subscription): boolean {
+  const { bills = memo?.bills } = subscription
+  const isCharged = ({ status, lines }: Bill): boolean =>
+    status !== 'failed' && lines.reduce((sum, { amount = Infinity }) => sum + amount, 0) > 0
+  return bills !== undefined && !bills.some(isCharged) && sales.every(({ total }) => total === 0)
 }
 
 /**
@@ -157,6 +193,7 @@ function withCreditedSales(
 }
 
 /** A subscription with a fixed term renews until its last period. */
-function renews({ endsAt, periodEnd = '' }: Subscription): boolean {
+function renews({ status, endsAt, periodEnd = '' }: Subscription): boolean {
+  if (status === 'ended') return false
   return endsAt === undefined || Date.parse(endsAt) > Date.parse(periodEnd) + periodSlackMs
 }

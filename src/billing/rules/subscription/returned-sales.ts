@@ -39,7 +39,7 @@ export async function returnsOfPaidTime(
   )
 }
 
-/** A subscription whose free days may rest on the sale of the change at `index`. */
+/** A subscription whose free days or imported period may rest on the sale of the change at `index`. */
 interface Mover {
   readonly index: number
   readonly order: string
@@ -47,7 +47,10 @@ interface Mover {
   readonly sourceId: number
 }
 
-/** The subscriptions at other sources that these changes concern. */
+/**
+ * The subscriptions at other sources that these changes concern. They are marked as suspects, so that their next fetch
+ * has the bills that tell an import from a payment. One that is locked keeps its access, and is only reported.
+ */
 export async function moversOfReturns(
   setup: BillingSetup,
   ...[sql, changes]: Parameters<Projection>
@@ -59,13 +62,15 @@ export async function moversOfReturns(
   if (subjects.every((subject) => subject === null)) return []
   const s = sql.schema
   return sql.query<Mover>({
-    text: `select k.n::integer - 1 as index, o.order_id as "order", o.provider_account as account, o.source_id as "sourceId"
-      from unnest($1::text[]) with ordinality k(subject, n)
+    text: `with movers as (select k.n::integer - 1 as index, o.order_id as "order", o.provider_account as account, o.source_id as "sourceId"
+      from unnest($1::text[], $2::integer[]) with ordinality k(subject, source, n)
       cross join lateral (select ${mergedSubjectsSql(s, 'k.subject')} as subjects offset 0) m
       cross join lateral (select * from ${s}orders where subject = any (m.subjects) and workflow like 'billing-%-subscription' offset 0) o
-      cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
-      where l.memo ? 'hasFreeDays' and (o.state in ('trialing', 'past_due') or o.state = 'active' and l.memo ? 'returned')`,
-    values: [subjects],
+      where o.source_id <> k.source and o.state in ('trialing', 'active', 'past_due')),
+      marked as (update ${s}looked_at set suspected_at = now() where order_id = any (array(
+        select order_id from ${s}looked_at where order_id = any (array(select "order" from movers)) for update skip locked)))
+      select * from movers`,
+    values: [subjects, changes.map(({ outcome }) => outcome.event.sourceId)],
   })
 }
 
