@@ -251,14 +251,14 @@ function onPolar(seller: any, shop: Shop): Dialect {
   return {
     stock({ id, product, amount, kind }) {
       const { prices: own } = seller.get('products', id)
-      const tier = { min_seats: 1, price_per_seat: amount }
+      const tier = { bound: null, unit_amount: `${amount}` }
       const tiers = shop.tiers
         ? [
-            { ...tier, max_seats: 3 },
-            { min_seats: 4, price_per_seat: amount / 2 },
+            { ...tier, bound: 3 },
+            { bound: null, unit_amount: `${amount / 2}` },
           ]
         : [tier]
-      own[0].seat_tiers = { seat_tier_type: shop.tiers ?? 'volume', tiers }
+      own[0].tiers = { type: shop.tiers ?? 'volume', tiers }
       if (kind !== 'plan' || !meterOf(shop, product)) own.pop()
     },
     subscription: (row, items) => ({

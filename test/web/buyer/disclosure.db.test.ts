@@ -320,8 +320,8 @@ it("prices a Polar subscriber's plan and deferred proration in its second curren
   const row = seller.get('subscriptions', seller.pay(id, false).subscription)
   await settle()
   const { prices } = seller.get('products', row.product_id)
-  const seat_tiers = { tiers: [{ min_seats: 1, price_per_seat: 90_000 }] }
-  prices.push({ ...prices[0], id: 'yen', price_currency: 'jpy', seat_tiers })
+  const tiers = { type: 'volume', tiers: [{ bound: null, unit_amount: '90000' }] }
+  prices.push({ ...prices[0], id: 'yen', price_currency: 'jpy', tiers })
   Object.assign(row, { currency: 'jpy', prices: prices.slice(-1), seats: 2 })
   const who = { subject: 'user:42' }
   expect(await billing.statement(who)).toMatchObject({

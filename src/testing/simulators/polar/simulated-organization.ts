@@ -26,9 +26,9 @@ export class SimulatedOrganization extends SimulatedOrders {
     // The first plan has the short price ids, which tests pass to `bill`.
     const suffix =
       is_recurring && this.filter('products', { is_recurring }).length === 0 ? '' : `_${id}`
-    const seat_tiers = { tiers: [{ min_seats: 1, price_per_seat: 800 }] }
+    const tiers = { type: 'volume', tiers: [{ bound: null, unit_amount: '800' }] }
     const prices = [
-      { id: `seat${suffix}`, product_id: id, amount_type: 'seat_based', seat_tiers },
+      { id: `seat${suffix}`, product_id: id, amount_type: 'seat_based', tiers, minimum_units: 1 },
       {
         id: `usage${suffix}`,
         product_id: id,
@@ -75,7 +75,7 @@ export class SimulatedOrganization extends SimulatedOrders {
   /** The fields that a change of the product sets. Another interval starts a new period. */
   protected switchTo(subscription: Row, product_id: string): Json {
     const { prices, recurring_interval } = this.get('products', product_id)
-    const seats = subscription['seats'] ?? fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
+    const seats = subscription['seats'] ?? fieldOf(prices, '0.minimum_units')
     const isNewInterval = recurring_interval !== subscription['recurring_interval']
     const period =
       isNewInterval && subscription['status'] !== 'trialing' && this.#period(product_id)
@@ -128,7 +128,7 @@ export class SimulatedOrganization extends SimulatedOrders {
           ...bought,
           ...this.#period(products[0]),
           ...(trial_end && { current_period_end: trial_end }),
-          seats: seats ?? (fieldOf(prices, '0.seat_tiers') ? 1 : null),
+          seats: seats ?? (fieldOf(prices, '0.amount_type') === 'seat_based' ? 1 : null),
           status: trial_end ? 'trialing' : 'active',
           trial_start: trial_end && this.now(),
           trial_end,

@@ -81,8 +81,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
   #changePlan(subscription: Row, { proration_behavior: proration, seats, product_id }: Json): void {
     const { id, pending_update: pending } = subscription
     const { prices } = this.get('products', String(product_id ?? subscription['product_id']))
-    const least = fieldOf(prices, '0.seat_tiers.tiers.0.min_seats')
-    if (subscription['seats'] && !fieldOf(prices, '0.seat_tiers'))
+    const least = fieldOf(prices, '0.minimum_units')
+    if (subscription['seats'] && fieldOf(prices, '0.amount_type') !== 'seat_based')
       throw rejection('product_id', "Can't switch from a seat-based to a non-seat-based product.")
     if (Number(seats) < Number(least)) throw new Rejection(400, { error: 'BelowMinimumSeats' })
     if (proration === 'next_period') {

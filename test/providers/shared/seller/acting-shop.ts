@@ -42,7 +42,7 @@ export const providers = {
   polar: {
     mock: mockPolar,
     setPrice: (seller, id, amount) =>
-      (seller.get('products', id).prices[0].seat_tiers.tiers[0].price_per_seat = amount * 0.8),
+      (seller.get('products', id).prices[0].tiers.tiers[0].unit_amount = `${amount * 0.8}`),
     bills: (seller, { id }) =>
       seller.filter('orders', { subscription_id: id }).map((order) => ({
         id: order.id,

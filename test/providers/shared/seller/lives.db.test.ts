@@ -32,8 +32,7 @@ const providers = {
   },
   polar: {
     mock: mockPolar,
-    setUp: (seller) =>
-      (seller.get('products', team).prices[0].seat_tiers.tiers[0].price_per_seat = 2400),
+    setUp: (seller) => (seller.get('products', team).prices[0].tiers.tiers[0].unit_amount = '2400'),
     change: (seller, id, to) =>
       seller.get('subscriptions', id).product_id === to.price
         ? seller.changeQuantity(id, to.quantity, true)

@@ -29,7 +29,8 @@ function subscribe(product, seats, isFree = false) {
   const polar = new PolarSimulator()
   for (const [id, seat_tiers] of Object.entries(pricing)) {
     polar.addPrice(id, 'month')
-    polar.get('products', id).prices[0].seat_tiers = seat_tiers
+    // Orders of API versions before 2027-01 have this shape.
+    Object.assign(polar.get('products', id).prices[0], { seat_tiers, tiers: undefined })
   }
   const checkout = polar.add('checkouts', { products: [product], seats })
   const { subscription: id } = polar.pay(checkout.id, isFree)

@@ -12,9 +12,9 @@ const subject = 'ada'
 it('changes tiered seats on Polar in both directions, and has nothing to refund of what the balance paid', async () => {
   const shop = await actingShop('polar')
   const { seller, billing } = shop
-  seller.get('products', ids.pro).prices[0].seat_tiers.tiers = [
-    { min_seats: 1, max_seats: 10, price_per_seat: 1000 },
-    { min_seats: 11, price_per_seat: 800 },
+  seller.get('products', ids.pro).prices[0].tiers.tiers = [
+    { bound: 10, unit_amount: '1000' },
+    { bound: null, unit_amount: '800' },
   ]
   await shop.subscribe(subject, { quantity: 9 })
   await shop.settle()

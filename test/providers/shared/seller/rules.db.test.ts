@@ -115,10 +115,10 @@ describe('Polar', () => {
     const shop = await actingShop('polar')
     const { seller, billing, money } = shop
     const basic = seller.get('products', ids.basic)
-    const { seat_tiers: _, ...price } = basic.prices[0]
+    const { tiers: _, minimum_units: _least, ...price } = basic.prices[0]
     basic.prices[0] = { ...price, amount_type: 'fixed', price_amount: 800 }
     const max = seller.get('products', ids.max)
-    max.prices[0].seat_tiers.tiers[0].min_seats = 3
+    max.prices[0].minimum_units = 3
     Object.assign(seller.get('products', ids.yearly), {
       trial_interval: 'day',
       trial_interval_count: 40,
