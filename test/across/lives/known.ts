@@ -438,6 +438,17 @@ export const known: Record<string, Script> = {
     byApp: true,
     webhooks: 'lost',
   }),
+  'a declined top-up that the app sets again': life(stripe, 'repeatTopUp', 'sync'),
+  'a trial of several seats': {
+    shop: { ...stripe, trial: true },
+    steps: [{ do: 'subscribe', quantity: 5 }],
+  },
+  'a chargeback after an import': life({
+    ...stripe,
+    movesTo: 'paddle',
+    movesBy: 'import',
+    chargesBack: true,
+  }),
   'a Payment Link with late lists, and a restore': {
     shop: { provider: 'flexible', credits: true, meter: 'shared', answers: 49, link: true },
     steps: [{ do: 'subscribe' }, { do: 'restore', hours: 26 }],

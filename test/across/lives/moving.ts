@@ -26,6 +26,7 @@ export async function changeProvider(life: Life, before: readonly Finding[]): Pr
   if (old && movesBy === 'import') await moveByImport(life, old)
   if (old && movesBy === 'checkout') await moveByCheckout(life, old)
   await judge(life, before)
+  if (old && life.history.shop.chargesBack && (await chargeBack(life, old))) return
   if (retires) await retire(life, before)
   const last = Math.max(Date.now(), old?.periodEnd ?? 0)
   await life.pass(last + 10 * day - Date.now())
@@ -90,6 +91,25 @@ async function moveByCheckout(life: Life, running: Subscription): Promise<void> 
     isPlain && old.status === 'active' ? Math.min(paidUntil(books, old), old.endsAt!) : 0
   if (leastMs > Date.now() && life.history.shop.movesTo !== 'paddle')
     demand(freeUntil >= leastMs - hour, 'a move charges for paid time', { freeUntil, leastMs })
+}
+
+/** A mover has no access once the only payment for the present time is charged back. Returns whether there was one. */
+async function chargeBack(life: Life, old: Subscription): Promise<boolean> {
+  const { subscriptions, bills } = life.next!.books()
+  const [bill, ...others] = billsOf(life.books(), old).filter(({ lines }) =>
+    lines.some(({ end }) => end > Date.now() + day),
+  )
+  const isPlain = bill?.status === 'paid' && bill.due > 0 && bill.due === bill.total
+  if (!isPlain || bill.refunded > 0 || bill.dispute || others.length > 0) return false
+  if (!subscriptions[0] || bills.some(({ total }) => total > 0)) return false
+  life.provider.dispute(bill, 'open')
+  await life.settle()
+  const disputed = life.books().bills.find(({ id }) => id === bill.id)!
+  if (disputed.dispute === 'open') life.provider.dispute(bill, 'lost')
+  await life.settle()
+  const { entitlements } = await life.app.billing.access(life.subject)
+  demand(!entitlements[subscriptions[0].terms.plan], 'a mover keeps time that was charged back')
+  return true
 }
 
 async function retire(life: Life, before: readonly Finding[]): Promise<void> {

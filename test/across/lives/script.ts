@@ -50,6 +50,8 @@ export interface Shop {
   readonly movesBy?: 'import' | 'checkout'
   /** The shop then removes the old source, and repairs what it leaves behind. */
   readonly retires?: boolean
+  /** A mover charges back the last payment at the old source. */
+  readonly chargesBack?: boolean
 }
 
 export interface Choice {
@@ -178,7 +180,7 @@ export function productsOf(
     const meter = meterOf(shop, plan)
     const tokens = {
       amount: tokensOf[plan]!,
-      trial: { flat: trialTokens },
+      trial: plan === 'max' ? { flat: trialTokens } : trialTokens,
       ...(shop.expires && { expires: shop.expires }),
       ...(shop.monthlyCredits && { every: 'month' as const }),
     }
@@ -410,10 +412,13 @@ export function generate(seed: number): Script {
     const at = Math.floor(random() * (last < 0 ? steps.length : last))
     steps.splice(at, 0, ...left.map((step) => ({ ...step, webhooks: undefined })))
   }
+  if (maybe(onStripe && 0.4, true)) insert({ do: 'repeatTopUp' })
+  if (maybe(0.3, true)) insert({ do: 'sync' })
+  const chargesBack = maybe(move?.movesBy !== undefined && provider !== 'lemon' && 0.4, true)
   // JSON drops the undefined fields.
   return JSON.parse(
     JSON.stringify({
-      shop: { ...shop, ...priced, ...page, ...stripe, ...move, fee },
+      shop: { ...shop, ...priced, ...page, ...stripe, ...move, fee, chargesBack },
       steps: [{ do: 'subscribe', ...subscribe() }, ...steps],
     }),
   )

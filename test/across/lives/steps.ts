@@ -1,6 +1,8 @@
 /** What can happen in a life. A step that does not fit the present state does nothing. */
 import { isDeepStrictEqual } from 'node:util'
 import { HookledgerError } from 'hookledger'
+import { syncBilling } from '../../../src/billing/import/sync.ts'
+import { partsOf } from '../../../src/hookledger.ts'
 import {
   billsOf,
   day,
@@ -358,6 +360,26 @@ export const steps: Record<string, Act> = {
       true,
     ),
   ),
+  /** A top-up is declined, and the app states the same rule again, as on each visit of its page. */
+  repeatTopUp: subscribed(async (life, step) => {
+    const { cardWorks } = life.history
+    await steps['pack']!(life, step)
+    await life.settle()
+    await steps['setTopUp']!(life, step)
+    setCard(life, false)
+    const before = life.books()
+    await spend(life, { do: 'spend', share: 1 })
+    const declined = life.books()
+    const tried = newBills({ before, after: declined })
+    if (tried.length > 0 && tried.every(({ status }) => !['paid', 'pending'].includes(status))) {
+      await steps['setTopUp']!(life, step)
+      const again = newBills({ before: declined, after: life.books() })
+      demand(again.length === 0, 'an unchanged rule tried a declined card again', again)
+    }
+    setCard(life, cardWorks)
+  }),
+  /** The owner syncs. Access and credits must still be what the kept money bought. */
+  sync: (life) => syncBilling(partsOf(life.app), { apply: signed }),
   buy: subscribed(async (life, step) => {
     const made = await call(life, step, (key) => {
       const buy = () => life.app.billing.buy({ subject: life.subject, product: 'pack', key })
