@@ -210,6 +210,7 @@ row('unknown_price', 'add the price and sync, which lowers nobody’s access', {
     await shop.buy('ada', 'gold')
   },
   async follow(problem, shop) {
+    problem.says(/If you have given its credits .* --rest", which skips that hook/)
     await shop.deploy(selling({ gold: { ids: { stripe: 'price_gold' }, entitlements: ['gold'] } }))
     await problem.run(/^billing sync/)
   },

@@ -36,7 +36,7 @@ function byWorkflow(seats = 'team') {
     subject: () => 'ada',
   })
   const options = { sources: ['stripe'], opens: 'event', ...workflow, effects: {} } as const
-  const plans = defineWorkflow('plans', options).mirror([...types, 'invoice.voided'], mirror)
+  const plans = defineWorkflow('plans', options).mirror(types, mirror)
   // The catalogue only supplies the credit that `holdings` reads.
   return { billing: { products: { pack: products.pack } }, workflows: [plans] }
 }
