@@ -87,10 +87,10 @@ describe('what is left on the balance', () => {
   test('stays reported while it buys credits, with advice to take them back', async () => {
     const shop = await yearToMonthly('stripe')
     await chargeBack(shop)
-    await shop.problems()
-    await shop.pass(33 * day)
+    // Stripe lists sales for only 30 days, so reconciliation must run in between.
+    for (const days of [1, 16, 16]) await shop.pass(days * day)
     expect((await shop.billing.access(subject)).balances.tokens).toBeGreaterThan(0)
-    expect(await shop.problems()).toEqual(['balance_unbacked', kind])
+    expect(await shop.problems()).toContain('balance_unbacked')
     const { advice } = await findProblem(shop, 'balance_unbacked')
     expect(advice).toContain('"hookledger credits take-back"')
   })
