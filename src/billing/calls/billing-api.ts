@@ -101,6 +101,7 @@ export interface Billing<
    *
    * The `outcome` is `decided`, `pending`, or `unknown` for another subject's checkout. On Stripe and Paddle, a
    * one-time purchase that is already served costs no request, and has its recorded state, such as `refunded`.
+   * Neither does Paddle's checkout of a subscription that is running.
    */
   confirm(request: CheckoutConfirmation): Promise<Confirmation>
   /**

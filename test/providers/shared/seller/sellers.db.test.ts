@@ -12,6 +12,8 @@ const allSellers = async () => ({
   lemon: await mockLemonSqueezy(),
 })
 
+const isOfTransaction = ({ body }) => JSON.parse(body).event_type.startsWith('transaction.')
+
 it('sells to one subject through three providers, with confirmation and portal', async () => {
   const sellers = await allSellers()
   const shop = await sellerShop(sellers)
@@ -59,18 +61,37 @@ it('calls a checkout unpaid only while no payment is under way', async () => {
 })
 
 it.each([
-  ['once', 'paid', false],
-  ['monthly', 'active', true],
-])('confirms a served Paddle checkout of %s as %s', async (product, state, isFetched) => {
+  ['once', 'paid'],
+  ['monthly', 'active'],
+])('confirms a served Paddle checkout of %s as %s, without a request', async (product, state) => {
   const paddle = await mockPaddle()
   const shop = await sellerShop({ paddle })
   const { id } = await shop.checkout('paddle', product)
   paddle.pay(id)
+  const fetched = await shop.billing.confirm({ id, subject: 'user:42' })
+  expect(fetched).toMatchObject({ state, entitlements: [{ entitlement: product }] })
+  await shop.settle()
+  const { requests } = paddle
+  expect(await shop.billing.confirm({ id, subject: 'user:42' })).toEqual(fetched)
+  expect(paddle.requests).toBe(requests)
+  expect(await shop.billing.confirm({ id, subject: 'user:7' })).toEqual({ outcome: 'unknown' })
+})
+
+it.each([
+  ['is not recorded yet', 'active', (paddle) => paddle.takeDeliveries().filter(isOfTransaction)],
+  ['is past due', 'past_due', (paddle, id) => paddle.renew(id, false)],
+  ['has ended', 'ended', (paddle, id) => paddle.end(id)],
+])('asks Paddle about a served checkout whose subscription %s', async (_, state, change) => {
+  const paddle = await mockPaddle()
+  const shop = await sellerShop({ paddle })
+  const { id } = await shop.checkout('paddle', 'monthly')
+  paddle.pay(id)
+  for (const { headers, body } of change(paddle, paddle.all('subscriptions')[0].id) ?? [])
+    await shop.hookledger.ingest({ source: 'paddle', headers, rawBody: Buffer.from(body) })
   await shop.settle()
   const { requests } = paddle
   expect(await shop.billing.confirm({ id, subject: 'user:42' })).toMatchObject({ state })
-  expect(paddle.requests > requests).toBe(isFetched)
-  expect(await shop.billing.confirm({ id, subject: 'user:7' })).toEqual({ outcome: 'unknown' })
+  expect(paddle.requests).toBeGreaterThan(requests)
 })
 
 it('fetches nothing for a Paddle or Polar purchase, unless its subject needs the email address', async () => {
