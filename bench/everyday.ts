@@ -11,13 +11,15 @@ import { serveStripeDouble } from '../src/testing/simulators/stripe/serve.ts'
 import type { StripeDouble } from '../src/testing/simulators/stripe/stripe-double.ts'
 import { createBuyer } from '../src/web/buyer/handler.ts'
 import { mountConsole } from '../src/web/hosts/console/console.ts'
+import { usualDays } from './busy-shop/copies.ts'
 import { fillShop } from './busy-shop/data.ts'
 import { meterOf, type Meter } from './busy-shop/meter.ts'
 import { withDatabase } from './busy-shop/server.ts'
 import { createShop, playSales, secret } from './busy-shop/shop.ts'
+import { serveCopies } from './busy-shop/stripe-copies.ts'
 import { median, rounded } from './figures.ts'
 import type { BenchContext, Report } from './report.ts'
-import { createBenchPool } from './server.ts'
+import { createBenchPool, type BenchServer } from './server.ts'
 
 type Figures = Record<string, number>
 type Work = () => Promise<unknown>
@@ -62,31 +64,31 @@ export async function benchEveryday({ server, options, log }: BenchContext): Pro
       }
     })
   const figures: Figures = {}
-  const ofTenth = await withShop(Math.ceil(options.records / 10), keptBuffers)
-  await withShop(options.records, async (shop) => {
-    const keep = async (): Promise<Figures> => ({
+  const record = (found: Figures): void => {
+    const entries = Object.entries(found).map(([name, value]) => [name, rounded(value)])
+    log(entries.map((each) => each.join(' ')).join(', '))
+    Object.assign(figures, Object.fromEntries(entries))
+  }
+  const { only = ['calls', 'reconcile'] } = options
+  if (only.includes('calls')) {
+    const ofTenth = await withShop(Math.ceil(options.records / 10), keptBuffers)
+    const keep = async (shop: Shop): Promise<Figures> => ({
       keep_buyers_vs_a_tenth: (await keptBuffers(shop)) / ofTenth,
     })
     // The last three change the data that the others read.
-    for (const part of [
-      confirmAgain,
-      warmReads,
-      doctor,
-      consolePages,
-      keep,
-      explainTeams,
-      erasures,
-    ]) {
-      const found = Object.entries(await part(shop)).map(([name, value]) => [name, rounded(value)])
-      log(found.map((each) => each.join(' ')).join(', '))
-      Object.assign(figures, Object.fromEntries(found))
-    }
-  })
+    const parts = [confirmAgain, warmReads, doctor, consolePages, keep, explainTeams, erasures]
+    await withShop(options.records, async (shop) => {
+      for (const part of parts) record(await part(shop))
+    })
+  }
+  if (only.includes('reconcile')) {
+    const young = await reconcileBuffers(server, usualDays)
+    record({ reconcile_vs_a_tenth: (await reconcileBuffers(server, 10 * usualDays)) / young })
+  }
   const ratios = Object.fromEntries(
-    Object.entries(budgets).map(([name, most]) => [
-      `budget_vs_${name}`,
-      rounded(most / figures[name]!),
-    ]),
+    Object.entries(budgets)
+      .filter(([name]) => name in figures)
+      .map(([name, most]) => [`budget_vs_${name}`, rounded(most / figures[name]!)]),
   )
   const floors = Object.fromEntries(Object.keys(ratios).map((name) => [name, 1]))
   const conditions = { sales_per_day: String(options.records) }
@@ -144,6 +146,7 @@ async function warmReads({ pool: metered, apiBase }: Shop): Promise<Figures> {
     account: () => hookledger.billing.account(subject),
     get_account: () => textOf(page.fetch(new Request('https://bench.test/billing/account'))),
     entitlements: () => hookledger.entitlements(subject),
+    view: () => pool.query('select * from current_entitlements where subject = $1', [subject]),
   }
   const times = new Map<string, number[]>()
   try {
@@ -252,6 +255,25 @@ async function erasures({ pool, meter, hookledger }: Shop): Promise<Figures> {
     applyErasure(db, { subject: second, confirm: second, ...by }),
   )
   return { erase_apply_vs_erase: command.cpu_ms / call.cpu_ms }
+}
+
+/** A manual run after one that has caught up. At 150 sales a day, both histories fill its share of 5,000 older orders. */
+function reconcileBuffers(server: BenchServer, days: number): Promise<number> {
+  return withDatabase(server, async (pool) => {
+    const meter = await meterOf(server, pool)
+    const served = await serveCopies(await fillShop(pool, 150, { days }), () => {})
+    const hookledger = createShop(pool, served.url)
+    const reconcile = async (): Promise<void> => {
+      if (!(await hookledger.reconcile()).complete) throw new Error('the run is not complete')
+    }
+    try {
+      await reconcile()
+      return (await meter.measure(reconcile)).buffers
+    } finally {
+      await hookledger.stop()
+      await served.close()
+    }
+  })
 }
 
 async function packBuyers(pool: pg.Pool, count: number): Promise<string[]> {

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import type pg from 'pg'
 
-const versions = { 'pg-boss': '12.40.0', 'graphile-worker': '0.18.0' }
+const versions = { 'pg-boss': '12.45.0', 'graphile-worker': '0.18.1' }
 
 export const peersFolder: string = resolve('.build/bench-peers')
 const manifest = join(peersFolder, 'package.json')

@@ -2,7 +2,8 @@
 import { createHash } from 'node:crypto'
 import { salesPerCopy } from './shop.ts'
 
-export const days = 35
+/** The usual length of the history. A longer one has no older bodies. */
+export const usualDays = 35
 
 const ids =
   /(?<![A-Za-z])(?:cs_test|pi|ch|evt|in|inpay|il|sub|si|cus|re|cart|user)_(?=[A-Za-z0-9]{12})/g
@@ -13,16 +14,18 @@ export class Copies {
   readonly count: number
   /** When the original sales were made. */
   readonly atMs: number
+  readonly #days: number
   readonly #times: string[] = []
 
-  constructor(salesPerDay: number, atMs: number) {
+  constructor(salesPerDay: number, days: number, atMs: number) {
+    this.#days = days
     this.count = Math.ceil((days * salesPerDay) / salesPerCopy)
     this.atMs = atMs
   }
 
   /** Copy 0 is the oldest. */
   secondsBack(n: number): number {
-    return 180 + Math.round(((this.count - 1 - n) * days * 86_400) / this.count)
+    return 180 + Math.round(((this.count - 1 - n) * this.#days * 86_400) / this.count)
   }
 
   /** The text as a pattern for SQL's `format`. Make all patterns before you ask for their values. */

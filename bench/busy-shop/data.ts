@@ -6,7 +6,7 @@ import { createDatabase } from '../../src/base/postgres/connection/pool.ts'
 import { migrate } from '../../src/base/postgres/schema/migrate.ts'
 import { signStripe } from '../../src/testing/simulators/sign.ts'
 import { serveStripeDouble } from '../../src/testing/simulators/stripe/serve.ts'
-import { Copies, days } from './copies.ts'
+import { Copies, usualDays } from './copies.ts'
 import { createShop, playSales, secret, shopTables } from './shop.ts'
 
 type Column = Readonly<{ name: string; type: string }>
@@ -27,15 +27,15 @@ const keysPerCopy = 250
 export async function fillShop(
   pool: pg.Pool,
   salesPerDay: number,
-  { hasAllBodies = false }: { hasAllBodies?: boolean } = {},
+  { hasAllBodies = false, days = usualDays }: { hasAllBodies?: boolean; days?: number } = {},
 ): Promise<Copies> {
   await pool.query(`create extension pg_stat_statements; ${shopTables}`)
   await migrate(createDatabase(pool, 'hookledger'), { environment: 'test' })
   const start = `date_trunc('second', now()) - interval '${days + 1} days'`
   await pool.query(`update installation set created_at = now() - interval '1 hour'`)
-  const copies = new Copies(salesPerDay, Math.floor(Date.now() / 1000 - 2) * 1000)
+  const copies = new Copies(salesPerDay, days, Math.floor(Date.now() / 1000 - 2) * 1000)
   await serveOriginals(pool, copies.atMs)
-  await pool.query(`insert into payloads select 0, (now() at time zone 'UTC')::date - n, '' from generate_series(1, ${days}) n;
+  await pool.query(`insert into payloads select 0, (now() at time zone 'UTC')::date - n, '' from generate_series(1, ${usualDays}) n;
     select make_payload_partitions(1); delete from payloads where event_key = 0`)
   const statements: pg.QueryConfig[] = []
   for (const table of copiedTables) statements.push(await copyStatement(pool, table, copies))
@@ -128,7 +128,7 @@ async function copyStatement(
     text: `with t as materialized (select * from json_to_recordset($1) t(${typed.join()}, is_sale boolean, event_at timestamptz, fetch_key bigint))
       insert into ${table} (${columns.map(({ name }) => name).join()}) overriding system value
       select copy.* from copies c, lateral (select ${columns.map((each) => copyOf(table, each)).join()} from t
-        where ${isPayloads ? 'is_sale or c.has_body' : 'true'} offset 0) copy`,
+        where ${isPayloads ? `(is_sale or c.has_body) and c.back <= '${usualDays} days'` : 'true'} offset 0) copy`,
     values: [JSON.stringify(rows)],
   }
 }
