@@ -14,16 +14,18 @@ export async function readOrders(
 ): Promise<Map<string, OrderLedger>> {
   const wanted = [...new Set(ids)]
   if (wanted.length === 0) return new Map()
-  return ledgersOf(
-    await tx.query<LedgerRow>({ text: readStatement(schema), repeated: true, values: [wanted] }),
-  )
+  // PostgreSQL would plan an array of one id each time, because its generic plan expects ten.
+  const [keys, values] =
+    wanted.length === 1 ? ['(select $1::text)', wanted] : ['unnest($1::text[])', [wanted]]
+  const text = readStatement(schema, keys)
+  return ledgersOf(await tx.query<LedgerRow>({ text, repeated: true, values }))
 }
 
 /** Each part is an index lookup by the order's id. */
-function readStatement(s: string): string {
+function readStatement(s: string, keys: string): string {
   return `select r.kind, r.order_id, r.name, r.other, r.source_id, r.amount, r.currency, r.active, r.stated, r.data,
     r.valid_until, r.decision_id, r.workflow, r.state, r.provider, r.provider_account, r.version
-  from unnest($1::text[]) as k(id)
+  from ${keys} as k(id)
   cross join lateral (
     select 0 as part, 'order' as kind, o.order_id, o.subject as name, null::text as other, o.source_id,
       o.expected_amount as amount, o.currency, true as active, true as stated, null::jsonb as data,

@@ -67,6 +67,7 @@ export async function runUnderUnusualSettings(pool, url) {
   )
   expect((await Promise.all(spends)).filter(({ ok }) => ok)).toHaveLength(20)
   await useAppTransaction(store, url, spend)
+  await repeatReads(store)
 
   expect(await store.findings()).toEqual([])
   expect(await store.failedChecks()).toEqual([])
@@ -77,6 +78,21 @@ export async function runUnderUnusualSettings(pool, url) {
     ]),
   )
   await store.hookledger.stop()
+}
+
+/** A read is prepared at its third use, and keeps its plan five uses later. Neither may change its result. */
+async function repeatReads({ hookledger, billing }) {
+  const read = (subject) =>
+    Promise.all([
+      hookledger.entitlements(subject),
+      billing.account(subject),
+      billing.overview(subject),
+      billing.history({ subject }),
+    ])
+  const readBoth = () => Promise.all(['ada', 'bob'].map(read))
+  const first = await readBoth()
+  expect(first[0]).not.toEqual(first[1])
+  for (let n = 0; n < 20; n++) expect(await readBoth()).toEqual(first)
 }
 
 async function useAppTransaction({ hookledger, billing }, url, spend) {

@@ -1,5 +1,5 @@
 /** The product and the cause of a credit history's entries. Nothing stores a cause, so it is derived from the sales. */
-import { mergedSubjectsSql } from '../overview.ts'
+import { mergedSubjectsSql, rowsOfSubjectsSql } from '../overview.ts'
 import type { Queryable } from './call.ts'
 
 /**
@@ -43,10 +43,11 @@ export async function saleKinds(
     text: `select o.order_id, case when e.data ->> 'reason' <> 'period' then e.data ->> 'reason'
         when row_number() over (partition by e.data ->> 'subscription', e.data ->> 'reason' order by e.data ->> 'paidAt', e.decision_id) = 1
         then 'subscription' else 'renewal' end as kind
-      from ${s}orders o cross join lateral (
+      from ${rowsOfSubjectsSql(s, 'orders', mergedSubjectsSql(s, '$1::text'))} o cross join lateral (
         select * from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'sale' and e.data ? 'lines' offset 0) e
-      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale'`,
+      where o.workflow like 'billing-%-sale'`,
     values: [subject],
+    repeated: true,
   })
   return new Map(rows.map(({ order_id: id, kind }) => [id, kind]))
 }
