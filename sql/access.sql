@@ -24,6 +24,8 @@ select
         select older.order_id as older, newer.order_id as newer from held older join held newer
           on older.opened_at < newer.opened_at and older.plans && newer.plans
             and (older.source_id <> newer.source_id or older.is_unreadable <> newer.is_unreadable)
+            -- This is tested once, and saves comparing thousands of subscriptions of one source with each other.
+            and (select count(distinct (source_id, is_unreadable)) from held) > 1
         where older.valid_until is not null or not exists (
           select from (select order_id from /* schema */orders where subject = newer.subject offset 0) p
           cross join lateral (select amount, data from /* schema */fulfillment_effects

@@ -147,13 +147,14 @@ language sql stable security definer set search_path = pg_catalog, pg_temp set e
   where s.summary is not null order by d.order_id, d.event_key
 $$;
 
--- The country is that of the billing address, or else of the shipping address.
+-- The country is that of the billing address, or else of the shipping address. As a function in SQL, `order_buyer` would plan it for each sale.
 create or replace function /* schema */sale_buyer(sale jsonb) returns jsonb
-language sql immutable set search_path = pg_catalog, pg_temp as $$
-  select jsonb_strip_nulls(jsonb_build_object('email', sale #>> '{buyer,email}', 'name', sale #>> '{buyer,name}',
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return jsonb_strip_nulls(jsonb_build_object('email', sale #>> '{buyer,email}', 'name', sale #>> '{buyer,name}',
     'country', coalesce(sale #>> '{buyer,country}', sale #>> '{raw,session,customer_details,address,country}', sale #>> '{raw,invoice,customer_address,country}',
-      sale #>> '{raw,intents,0,latest_charge,billing_details,address,country}', sale #>> '{shipping,country}')))
-$$;
+      sale #>> '{raw,intents,0,latest_charge,billing_details,address,country}', sale #>> '{shipping,country}')));
+end $$;
 
 -- For `keepBuyers`: copies the buyers of the newest sales from their payloads, and returns the number of sales.
 -- An erasure sets `buyer` in the commit that deletes the payload, so the row's lock keeps a buyer from coming back.

@@ -11,8 +11,9 @@ language sql set search_path = pg_catalog, pg_temp as $$
     and c.relname not in ('credit_entries', 'credit_holds', 'usage_records')
 $$;
 
--- Searches the text, JSON and byte columns of one range, with both forms of `spelling_pattern`.
-create or replace function /* schema */erasure_scan_range(relation oid, first_page bigint, last_page bigint, rough text, exact text)
+-- Searches the text, JSON and byte columns of one range, with both forms of `spelling_pattern`. If `rough` matches
+-- nothing but the `literals`, a page is searched for those, which takes a tenth of the time. Otherwise they are empty.
+create or replace function /* schema */erasure_scan_range(relation oid, first_page bigint, last_page bigint, rough text, exact text, literals text[])
 returns table (place text, cell tid, spelling text)
 language plpgsql stable strict set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 declare
@@ -31,13 +32,14 @@ begin
   return query execute format($scan$
     with near as materialized (
       select low, high from generate_series($1, $2) page, cast('(' || page || ',0)' as tid) low, cast('(' || page + 1 || ',0)' as tid) high
-      where (select max(octet_length(r.content)) > 100000 or string_agg(r.content, ' ') filter (where octet_length(r.content) <= 100000) ~ $3
-        from (select concat_ws(' ', %2$s) as content from /* schema */%1$I t where t.ctid > low and t.ctid < high offset 0) r))
+      where (select p.has_huge or case when $5 = '{}' then p.content ~ $3 else exists (select from unnest($5) name where strpos(p.content, name) > 0) end
+        from (select max(octet_length(r.content)) > 100000 as has_huge, string_agg(r.content, ' ') filter (where octet_length(r.content) <= 100000) as content
+          from (select concat_ws(' ', %2$s) as content from /* schema */%1$I t where t.ctid > low and t.ctid < high offset 0) r) p))
     select f.place, f.ctid, spelling from near, lateral (
         select t.ctid, v.* from /* schema */%1$I t, lateral (values %3$s offset 0) v(place, content)
         where t.ctid > low and t.ctid < high and v.content ~ $3 offset 0) f,
       regexp_matches(f.content, $4, 'g') m, unnest(array[m[1], replace(m[1], '\\', '\')]) spelling$scan$,
-    col.relname, col.contents, col.places) using first_page, last_page, rough, exact;
+    col.relname, col.contents, col.places) using first_page, last_page, rough, exact, literals;
 -- Retention has dropped the partition.
 exception when undefined_table then return;
 end $$;
@@ -47,7 +49,8 @@ create or replace function /* schema */erasure_scan(names text[]) returns table 
 language sql stable set search_path = pg_catalog, pg_temp set jit = off as $$
   select s.place, count(distinct (r.relation, s.cell)), array_agg(distinct s.spelling)
   from /* schema */spelling_pattern(names, false) rough, /* schema */spelling_pattern(names, true) exact, /* schema */erasure_ranges() r,
-    /* schema */erasure_scan_range(r.relation, r.first_page, r.last_page, rough, exact) s
+    /* schema */erasure_scan_range(r.relation, r.first_page, r.last_page, rough, exact,
+      case when array_to_string(names, '') ~ '[@ ]' then '{}' else names end) s
   group by s.place order by s.place collate "C"
 $$;
 
@@ -73,7 +76,7 @@ begin
         or (r.relation, r.last_page) > ((earlier ->> 'relation')::oid, (earlier ->> 'page')::bigint) order by r.relation, r.last_page
     loop
       stored := array(select unnest(stored)
-        union select s.spelling from /* schema */erasure_scan_range(part.relation, part.first_page, part.last_page, part.rough, part.exact) s);
+        union select s.spelling from /* schema */erasure_scan_range(part.relation, part.first_page, part.last_page, part.rough, part.exact, '{}') s);
       if clock_timestamp() > deadline then
         progress := jsonb_build_object('sought', sought, 'stored', stored, 'relation', part.relation, 'page', part.last_page,
           'file', pg_relation_filenode(part.relation));

@@ -2,6 +2,8 @@
 /** The reads of a request are prepared, and a plan that dates from empty tables still reads by key. */
 import { createHookledger, stripe } from 'hookledger'
 import { expect, onTestFinished, test } from 'vitest'
+import { readOrders } from '../../src/engine/ledger/read-orders.ts'
+import { partsOf } from '../../src/hookledger.ts'
 import { products, secret, useStore } from './store.ts'
 
 const open = useStore()
@@ -33,13 +35,15 @@ test('a warm read is not planned again, and does not read other subjects', async
   })
   onTestFinished(() => hookledger.stop())
   const { billing } = hookledger
+  const db = partsOf(hookledger).database()
   const reads = {
     account: [3, () => billing.account('ada')],
     entitlements: [1, () => hookledger.entitlements('ada')],
     overview: [6, () => billing.overview('ada')],
     balance: [1, () => billing.balance('ada', 'tokens')],
-    history: [1, () => billing.history({ subject: 'ada' })],
+    history: [2, () => billing.history({ subject: 'ada' })],
     confirm: [2, () => billing.confirm({ id, subject: 'ada' })],
+    order: [1, () => readOrders(db.schema, db, [`stripe:sale:${id}`])],
   }
   const totals = async () => {
     await pool.query('select pg_stat_force_next_flush()')
@@ -57,4 +61,27 @@ test('a warm read is not planned again, and does not read other subjects', async
     expect(after.kept - before.kept, name).toBe(statements)
     expect(after.read - before.read, name).toBeLessThan(others / 10)
   }
+})
+
+test('an order that is read alone equals the same order in a batch', async () => {
+  const store = await open()
+  store.stripe.refund({ paymentIntent: store.buy('bundle').paymentIntent, amount: 100 })
+  store.subscribe('solo')
+  await store.deliver()
+  const { db } = store.bench
+  const ids = await store.column('select order_id from orders')
+  const batch = await readOrders(db.schema, db, ids)
+  expect(batch.size).toBe(3)
+  for (const id of ids)
+    expect(await readOrders(db.schema, db, [id])).toEqual(new Map([[id, batch.get(id)]]))
+})
+
+test("one source's subscriptions add up without being compared with each other", async () => {
+  const store = await open()
+  for (let n = 0; n < 3; n++) store.subscribe('team')
+  expect(await store.settled()).toMatchObject({ seats: 3 })
+  const plan = await store.column(
+    `explain analyze select * from current_entitlements where subject = 'ada'`,
+  )
+  expect(plan.join('\n')).toMatch(/CTE Scan on held older .*never executed/)
 })
