@@ -44,7 +44,7 @@ function expand(path) {
 }
 
 const { paths } = await (await api.fetch(new Request('https://ops.test/api/openapi.json'))).json()
-// The last two refuse a request without their query parameter.
+// The last two need a query parameter, and are read below.
 const skipped = ['/api/openapi.json', '/api/search', '/api/takings/question']
 for (const path of Object.keys(paths).sort()) {
   if (paths[path].get === undefined || skipped.includes(path)) continue
@@ -60,6 +60,8 @@ for (const path of Object.keys(paths).sort()) {
 const subject = ids.subject.includes('user:paid') ? 'user:paid' : 'user:done'
 const searches = [subject, `${subject.slice(5)}@example.com`, ids.order_id[1], ...dead]
 for (const text of searches) await get(`/api/search?q=${encodeURIComponent(text)}`)
+for (const id of ids.order_id.filter((each) => each.includes(':sale:')))
+  await get(`/api/takings/question?sale=${encodeURIComponent(id)}`)
 
 async function run(...args) {
   const printed = { stdout: '', stderr: '' }
