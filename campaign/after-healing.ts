@@ -50,3 +50,17 @@ export async function notDoneSince(
       })),
   ]
 }
+
+/**
+ * Whether reconciliation may still queue an ignored event again. After a deploy, each run replays the events that
+ * were first ignored since the start of the run before it, so an empty queue can fill once more.
+ */
+export async function isReplayDue(pool: pg.Pool): Promise<boolean> {
+  const { rowCount } = await pool.query(
+    `with positions as (select max(replayed_at) as replayed_at from hookledger.catch_ups group by source, workflow)
+     select from hookledger.inbox_ignored join hookledger.ledger_decisions using (event_key)
+     where kind = 'ignored'
+     group by event_key having min(decided_at) >= (select min(replayed_at) from positions)`,
+  )
+  return rowCount !== 0
+}

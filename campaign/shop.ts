@@ -17,7 +17,7 @@ import type { SimulationResult } from '../demo/simulation/simulation-report.ts'
 import { openCarts } from '../demo/simulation/ticket-lives.ts'
 import type { WebhookSender } from '../src/testing/simulators/stripe/webhook-sender.ts'
 import { hookledger as configured } from '../examples/shop/hookledger.config.ts'
-import { notDoneSince, type Healed } from './after-healing.ts'
+import { isReplayDue, notDoneSince, type Healed } from './after-healing.ts'
 import { grantOpeningBalances, prepareBuyers, spendDuring } from './buyers.ts'
 import { Fleet, type FleetOptions } from './fleet.ts'
 import { openFront } from './front.ts'
@@ -221,6 +221,7 @@ async function isAtRest(judged: Resting, healed: Healed | undefined): Promise<bo
     if ((await teams(judged)).length > 0 || (await catalogue(judged)).length > 0) return false
     if ((await members(judged)).length > 0 || (await payers(judged)).length > 0) return false
     if ((await tickets(judged)).length > 0 || (await sales(judged)).length > 0) return false
+    if (healed !== undefined && (await isReplayDue(judged.pool))) return false
     // what a pass repairs may still be on its way to the mail service
     await sleep(300)
     return (await isWorkedOff(judged.db)) && (await isMailSettled(judged.db))

@@ -23,11 +23,12 @@ function run(
   ...args: string[]
 ): Promise<{ readonly code: number | null; readonly record: CampaignRecord }> {
   return new Promise((resolve, reject) => {
-    const child = spawn(
-      process.execPath,
-      [compiled('campaign/main.ts'), '--keep', join(directory, 'kept'), ...args],
-      { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, ...withUsersDeadlines } },
-    )
+    // Only a mutant's failure is expected. Any other keeps its logs, tables and sessions in the default folder.
+    const keep = args.includes('--mutant') ? ['--keep', join(directory, 'kept')] : []
+    const child = spawn(process.execPath, [compiled('campaign/main.ts'), ...keep, ...args], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, ...withUsersDeadlines },
+    })
     let said = ''
     child.stdout.on('data', (chunk: Buffer) => (said += chunk.toString()))
     child.once('error', reject)
@@ -48,7 +49,7 @@ const size = sized({ small: ['--seconds', '20', '--orders', '30'], full: [] })
 describe('a campaign', () => {
   it('of the product as it is breaks nothing, and something happened in it', async () => {
     const { code, record } = await run('--seed', 'long', ...size)
-    expect(record.violations).toEqual([])
+    expect(record.violations, 'see .hookledger/campaign/failed/long').toEqual([])
     expect(code).toBe(0)
   })
 
