@@ -130,13 +130,14 @@ it.each([false, true])('Supabase: visitors reach no table (inline: %s)', async (
       code: 3,
       stdout: expect.stringContaining('create table'),
     })
-  else {
-    expect(await cli(commandOf('Supabase'))).toMatchObject(succeeds)
-    await query(url, createTableSql('hookledger_events'))
-  }
+  else expect(await cli(commandOf('Supabase'))).toMatchObject(succeeds)
   const app = await open(url)
   await sell(app, app)
-  if (!isInline) await schedule(app)
+  if (!isInline) {
+    await schedule(app)
+    // Before the first start, an inline table that no option names would be refused.
+    await query(url, createTableSql('hookledger_events'))
+  }
   expect(await invoices(url)).toBe(30)
   const reachable = `select distinct table_name from information_schema.table_privileges where grantee in ('anon', 'authenticated')`
   expect(await query(url, reachable)).toEqual([])
