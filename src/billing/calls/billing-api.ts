@@ -140,10 +140,6 @@ export interface Billing<
    *
    * While the free plan applies, it is the free quantity plus what was bought: 3 and an add-on of 5
    * give 8. Otherwise it is the larger of the two.
-   *
-   * With Better Auth's plugin `organization`, return a team's seats from its `membershipLimit`. Better
-   * Auth counts the members without this lock, so two invitations that are accepted at once can both
-   * take the last seat.
    */
   limit(
     subject: string,

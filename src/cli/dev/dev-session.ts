@@ -18,9 +18,11 @@ import {
   writeDevEnv,
   writeDevFile,
 } from './dev-file.ts'
-import { keyVariables, provideSimulated } from './simulated-variables.ts'
+import { keyVariables, provideSimulated, secretVariables } from './simulated-variables.ts'
 import { inlineText, serveInline } from './inline.ts'
 import type { LoadedInline } from '../config-file.ts'
+import { needsEngine } from '../../library/inline/options.ts'
+import { beforeMoveText, serveBeforeMove } from './before-move.ts'
 import { keepCounting } from './count-payments.ts'
 import { explainMissingTable, reconcileOnce } from './first-run.ts'
 import { openMail, type Mail } from './mail.ts'
@@ -48,6 +50,8 @@ interface Where {
   /** The web page for people; absent where it is left out. */
   readonly console_url?: string
   readonly webhooks: string
+  /** Present with `--old-webhook`. */
+  readonly old_webhook?: string
   readonly database_url: string
   readonly provider_url: string
   /** The page that sells the catalogue or the app's own orders; absent without either. */
@@ -99,9 +103,9 @@ export class DevSession {
 
   async #work(): Promise<void> {
     const { environment } = this.#world
-    const { providerUrl: url, emailUrl, aheadMs, file } = this.#plan
+    const { emailUrl, file } = this.#plan
     const print = (line: string): void => this.#out.note(line)
-    const provider = await openProvider(environment, this.#closing, print, { url, aheadMs, drain })
+    const provider = await openProvider(environment, this.#closing, print, { ...this.#plan, drain })
     void this.#stopped.then(() => provider.closeStore())
     this.#closing.add('clock', () => report({ kind: 'clock', aheadMs: provider.aheadMs() }))
     const opened = await openMail(environment, this.#closing)
@@ -111,10 +115,23 @@ export class DevSession {
     // The app's code may never finish loading.
     const project = await Promise.race([openAnyProject(this.#world, file), this.#stopped])
     if (Array.isArray(project)) return
-    await ('inline' in project
-      ? this.#runInline(project, provider, mail)
-      : this.#runEngine(project, provider, mail))
+    if ('inline' in project) await this.#runInline(project, provider, mail)
+    else if (this.#plan.beforeMove) await this.#runBeforeMove(project, provider, mail)
+    else await this.#runEngine(project, provider, mail)
     await this.#stopped
+  }
+
+  async #runBeforeMove(project: Project, provider: Provider, mail: Mail): Promise<void> {
+    const url = await serveBeforeMove(this.#world, project, this.#closing)
+    await this.#openStore(project, provider)
+    const where = {
+      old_webhook: this.#plan.oldWebhook ?? '',
+      database_url: this.#world.environment.databaseUrl ?? '',
+      provider_url: provider.url,
+      env_file: this.#writeDevEnv(project, provider),
+    }
+    this.#writeDevFile(mail)
+    this.#announce(url, where, beforeMoveText)
   }
 
   async #runEngine(project: Project, provider: Provider, mail: Mail): Promise<void> {
@@ -129,25 +146,13 @@ export class DevSession {
     )
     this.#closing.add('write watch', unwatch)
     const resend = project.parts.options.orders?.creates && provideEmails(environment, provider.url)
-    const hasStore = await provider.openStore(project)
+    const hasStore = await this.#openStore(project, provider)
     report({ kind: 'clock', aheadMs: provider.aheadMs() })
-    if (!hasStore && (project.parts.config.billing ?? project.parts.config.orders))
-      this.#out.warn(
-        'checkouts are not simulated: that needs a stripe() source with apiBase: process.env.STRIPE_API_BASE, and that variable unset or equal to the provider address below',
-      )
     const consoleUrl = plan.console ? await consoleUrlOf(project.parts, plan) : undefined
     if (signal.aborted) return
     const serving = await this.#serve(project, hasStore ? `${provider.url}/` : '/healthz')
     if (signal.aborted) return
-    const envFile = writeDevEnv(environment.dataDir, {
-      DATABASE_URL: environment.databaseUrl ?? '',
-      STRIPE_API_BASE: provider.url,
-      HOOKLEDGER_SIMULATED_API: provider.url,
-      ...keyVariables(this.#world.cwd, developmentKey),
-      STRIPE_WEBHOOK_SECRET: provider.double.signingSecret,
-      ...resend,
-      ...hmacVariables(environment, project.parts.options.sources),
-    })
+    const envFile = this.#writeDevEnv(project, provider, resend || {})
     this.#writeDevFile(mail)
     serving.ready()
     const path = `/webhooks/${stripeSource(project)}`
@@ -158,6 +163,7 @@ export class DevSession {
       url: plan.url,
       ...(consoleUrl && { console_url: consoleUrl }),
       webhooks: plan.forwardTo ?? plan.url + path,
+      ...(plan.oldWebhook && { old_webhook: plan.oldWebhook }),
       database_url: environment.databaseUrl ?? '',
       provider_url: provider.url,
       ...(hasStore && { store_url: `${provider.url}/` }),
@@ -176,6 +182,15 @@ export class DevSession {
     serving.setLogLevel(this.#logLevel(false))
   }
 
+  async #openStore(project: Project, provider: Provider): Promise<boolean> {
+    const hasStore = await provider.openStore(project)
+    if (!hasStore && (project.parts.config.billing ?? project.parts.config.orders))
+      this.#out.warn(
+        'checkouts are not simulated: that needs a stripe() source with apiBase: process.env.STRIPE_API_BASE, and that variable unset or equal to the provider address below',
+      )
+    return hasStore
+  }
+
   /** What happens once in a run of `dev`, and not after a reload. */
   async #begin(
     project: Project,
@@ -192,11 +207,25 @@ export class DevSession {
   }
 
   async #runInline(loaded: LoadedInline, provider: Provider, mail: Mail): Promise<void> {
+    if (this.#plan.oldWebhook !== undefined) throw needsEngine('--old-webhook')
     provider.withoutStore(null)
     const { environment } = this.#world
     const served = await serveInline(loaded, this.#plan.url, environment, this.#out, this.#closing)
     this.#writeDevFile(mail, { isInline: true })
     this.#announce(served.ownUrl, served.where, inlineText)
+  }
+
+  #writeDevEnv({ parts }: Project, provider: Provider, more: Record<string, string> = {}): string {
+    const { environment, cwd } = this.#world
+    return writeDevEnv(environment.dataDir, {
+      DATABASE_URL: environment.databaseUrl ?? '',
+      STRIPE_API_BASE: provider.url,
+      HOOKLEDGER_SIMULATED_API: provider.url,
+      ...keyVariables(cwd, developmentKey),
+      ...secretVariables(cwd, provider.double.signingSecret),
+      ...more,
+      ...hmacVariables(environment, parts.options.sources),
+    })
   }
 
   #writeDevFile(mail: Mail, mode?: { readonly isInline: true }): void {
@@ -299,6 +328,7 @@ function whereText(safe: Where, style: Style): string {
     safe.store_url !== undefined && `  store       ${safe.store_url} (make a test purchase)`,
     safe.console_url !== undefined && `  console     ${safe.console_url}`,
     `  webhooks    POST ${safe.webhooks}`,
+    safe.old_webhook !== undefined && `  old webhook POST ${safe.old_webhook}`,
     `  database    ${safe.database_url}`,
     `  provider    ${safe.provider_url} (simulated)`,
     safe.email_url !== undefined && `  emails      ${safe.email_url}`,

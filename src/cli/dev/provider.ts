@@ -24,8 +24,10 @@ import { sourceAt } from '../../testing/simulators/stripe/simulate-stripe.ts'
 import type { Project } from '../project.ts'
 import { DevEmails } from './emails.ts'
 import { hasMerchants, SimulatedMerchants } from './merchants.ts'
+import { openOldWebhook } from './old-webhook.ts'
 import { ordersPage } from './orders-page.ts'
 import { serveRelayed } from './relay.ts'
+import type { SessionPlan } from './session-messages.ts'
 import { storefront, type Store } from './storefront.ts'
 import type { Closing } from '../closing.ts'
 import { developmentSecret } from './dev-file.ts'
@@ -53,10 +55,10 @@ export interface Provider {
 }
 
 /** What the provider takes over from the process before it. */
-interface ProviderPlace {
-  /** The address of its relay. */
-  readonly url: string
-  readonly aheadMs: number
+interface ProviderPlace extends Pick<
+  SessionPlan,
+  'providerUrl' | 'aheadMs' | 'oldWebhook' | 'beforeMove'
+> {
   /** Has the relay hold new requests, and resolves when the open ones have ended. */
   drain(): Promise<unknown>
 }
@@ -91,17 +93,18 @@ class StoreGate {
   }
 }
 
-/** Opens the provider of a data directory and serves its API; it delivers nothing yet. */
+/** Opens the provider of a data directory and serves its API; it delivers nothing to Hookledger yet. */
 export async function openProvider(
   environment: Environment,
   closing: Closing,
   print: (line: string) => void,
-  { url: apiBase, aheadMs, drain }: ProviderPlace,
+  { providerUrl: apiBase, aheadMs, oldWebhook, beforeMove, drain }: ProviderPlace,
 ): Promise<Provider> {
   const emails = new DevEmails(print)
   const clock = new SharedClock(aheadMs)
   const double = openDouble(environment, clock)
   closing.add('simulated provider', () => double.close())
+  const old = openOldWebhook(double, { oldWebhook, beforeMove }, environment.dataDir, closing)
   const pages = new Map<string | undefined, Parameters<typeof servePage>[2]>()
   let merchants: SimulatedMerchants | undefined
   const gate = new StoreGate()
@@ -122,6 +125,7 @@ export async function openProvider(
     await drained
   }
   closing.add("simulated provider's API", () => stopServing().then(() => served.close()))
+  closing.add('old webhook', () => old?.close())
   const stock: Provider['openStore'] = async ({ parts, loaded }) => {
     const { hookledger, simulatedPrices, drill } = loaded
     const source = sourceAt(hookledger, apiBase)
@@ -131,15 +135,14 @@ export async function openProvider(
     if (shops.sources.length > 0) merchants = shops
     if (source === undefined && merchants === undefined) return false
     if (parts.config.sources.get(source ?? '')?.source.records?.connectEndpoints)
-      double.setWebhookEndpoints(
-        [false, true].map((connect) => ({ url: apiBase, apiVersion: null, connect })),
-      )
+      addConnectEndpoint(double, apiBase)
+    const prices = stockCatalogue(double, billing?.products ?? {}, source ?? '', simulatedPrices)
+    if (beforeMove) return true // The pages would sell through Hookledger.
     if (orders !== null) {
       const insert = drillConfigOf(drill).order
       const desk = { double, hookledger, merchants, emails, rows: orders.rows, insert }
       for (const path of storePaths) pages.set(path, (url, form) => ordersPage(desk, url, form))
     }
-    const prices = stockCatalogue(double, billing?.products ?? {}, source ?? '', simulatedPrices)
     if (billing === undefined || source === undefined) return orders !== null
     await clock.read(parts.database())
     const store: Store = { hookledger, clock, source, prices }
@@ -170,6 +173,10 @@ export async function openProvider(
       return sender
     },
   }
+}
+
+function addConnectEndpoint(double: StripeDouble, url: string): void {
+  double.setWebhookEndpoints([false, true].map((connect) => ({ url, apiVersion: null, connect })))
 }
 
 function openDouble(environment: Environment, clock: SharedClock): StripeDouble {

@@ -10,6 +10,10 @@ export interface DevOptions {
   readonly worker: boolean
   /** The app's webhook route, if it receives the simulated events itself. */
   readonly forwardTo: string | undefined
+  /** The app's earlier webhook route, which gets the simulated events too. */
+  readonly oldWebhook: string | undefined
+  /** True if only that route gets them, and Hookledger does not start. */
+  readonly beforeMove: boolean
 }
 
 /** What a session is started with. */

@@ -9,6 +9,12 @@ export function keyVariables(cwd: string, key: string): Record<string, string> {
   return { STRIPE_API_KEY: key, [own]: key }
 }
 
+/** The signing secret under Hookledger's name, and under the project's own, which its old webhook reads. */
+export function secretVariables(cwd: string, secret: string): Record<string, string> {
+  const { STRIPE_WEBHOOK_SECRET: own = 'STRIPE_WEBHOOK_SECRET' } = variableNamesOf(cwd)
+  return { STRIPE_WEBHOOK_SECRET: secret, [own]: secret }
+}
+
 /** Points a configuration that is loaded from now on at the simulated services of `dev`. */
 export function provideSimulated(
   { environment, cwd }: { readonly environment: Environment; readonly cwd: string },

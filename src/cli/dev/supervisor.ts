@@ -106,7 +106,7 @@ export class DevSupervisor {
         if (!signal.aborted && !watch.check()) {
           // A script that starts dev must learn of a failure, and not wait for an edit.
           if (isFirst) return code
-          await this.#waitForFix(plan.providerUrl, over)
+          await this.#waitForFix(next, over)
         }
       } finally {
         watch.close()
@@ -166,14 +166,14 @@ export class DevSupervisor {
   }
 
   /** Serves the simulated Stripe meanwhile, which keeps its events for the next session. Other senders get 503. */
-  async #waitForFix(url: string, over: Promise<unknown>): Promise<void> {
+  async #waitForFix(plan: SessionPlan, over: Promise<unknown>): Promise<void> {
     const { server, provider: relay } = this.#relays
     const { openProvider } = await import('./provider.ts')
     const closing = new Closing((text) => this.#out.warn(text))
     try {
       const refusing = await serveRelayed(refuse)
       closing.add('server', () => refusing.close())
-      const place = { url, aheadMs: this.#aheadMs, drain: () => relay.drain() }
+      const place = { ...plan, aheadMs: this.#aheadMs, drain: () => relay.drain() }
       const print = (line: string): void => this.#out.note(line)
       const provider = await openProvider(this.#world.environment, closing, print, place)
       provider.withoutStore(refuse)

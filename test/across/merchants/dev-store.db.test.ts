@@ -23,7 +23,7 @@ it("pays and refunds a row with its merchant's secret and key", async () => {
     { dataDir, value: () => undefined } as never,
     closing,
     () => {},
-    { url: await relay.listen('127.0.0.1', 0), aheadMs: 0, drain: () => relay.drain() },
+    { providerUrl: await relay.listen('127.0.0.1', 0), aheadMs: 0, drain: () => relay.drain() },
   )
   relay.passTo(provider.ownUrl)
   const { double, url: apiBase } = provider

@@ -3,7 +3,12 @@ import type { CommandDef } from 'citty'
 import type { CommandOptions, Unfinished } from '../../../billing/import/commands.ts'
 import { importBilling } from '../../../billing/import/import.ts'
 import { syncBilling } from '../../../billing/import/sync.ts'
-import { importRows, InvalidRows, isMatched } from '../../../billing/import/rows/import-rows.ts'
+import {
+  importRows,
+  InvalidRows,
+  isMatched,
+  type RowsOptions,
+} from '../../../billing/import/rows/import-rows.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
 import {
@@ -56,7 +61,7 @@ const importCommand: CommandDef = command(
       'TIME',
     ),
     settle: option(
-      'With --rows, skip customers with a sale or refund this recent (default: 60s)',
+      'With --rows, skip customers with a sale or refund this recent (default: 60s, or 2s on the simulated Stripe of dev)',
       'TIME',
     ),
     finish: flag('With --rows and --apply, end the move if nothing differs (default: false)'),
@@ -80,7 +85,12 @@ const importCommand: CommandDef = command(
       return await run(
         input,
         'import',
-        importRows,
+        (parts, options: RowsOptions) => {
+          // Only the simulator has no lag under dev, and it delivers to both handlers at once.
+          const isSimulated = parts.isDev && parts.config.reconcileByHand.lagMs === 0
+          const isShort = settle === undefined && isSimulated
+          return importRows(parts, isShort ? { ...options, settleMs: 2000 } : options)
+        },
         { takeOver, file, exportedAt, settleMs, finish },
         (report) => [...importLines(report), ...rowsLines(report, finish === true)],
         isMatched,

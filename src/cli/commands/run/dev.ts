@@ -1,10 +1,15 @@
 /** `hookledger dev`: everything in one go. */
 import type { CommandDef } from 'citty'
-import { option } from '../../args.ts'
+import { flag, option } from '../../args.ts'
 import { command, usageError } from '../../command.ts'
 import { findConfigFile } from '../../config-file.ts'
 import { defaultPort, DevSupervisor } from '../../dev/supervisor.ts'
 import { portOf } from './start.ts'
+
+function routeOf(name: string, url: string | undefined): string | undefined {
+  if (url === undefined || (/^https?:\/\//.test(url) && URL.canParse(url))) return url
+  throw usageError(`--${name} must be a URL such as http://localhost:3000/webhooks/stripe`)
+}
 
 /** The command. */
 export const devCommand: CommandDef = command(
@@ -15,6 +20,13 @@ export const devCommand: CommandDef = command(
     'forward-to': option(
       "Send simulated webhooks to your app's route (default: the built-in receiver)",
       'URL',
+    ),
+    'old-webhook': option(
+      'Also send simulated webhooks to the route that you had before Hookledger, to rehearse a move (default: none)',
+      'URL',
+    ),
+    'before-move': flag(
+      'With --old-webhook, do not start Hookledger, so that the sales become existing customers (default: false)',
     ),
     console: {
       type: 'boolean',
@@ -33,9 +45,13 @@ export const devCommand: CommandDef = command(
     world.environment.checkAll()
     const port = portOf(args.port) ?? world.environment.port
     const host = args.host ?? world.environment.host ?? '127.0.0.1'
-    const forwardTo = args['forward-to']
-    if (forwardTo !== undefined && !(/^https?:\/\//.test(forwardTo) && URL.canParse(forwardTo)))
-      throw usageError('--forward-to must be a URL such as http://localhost:3000/webhooks/stripe')
+    const forwardTo = routeOf('forward-to', args['forward-to'])
+    const oldWebhook = routeOf('old-webhook', args['old-webhook'])
+    const beforeMove = args['before-move'] === true
+    if (beforeMove && oldWebhook === undefined)
+      throw usageError("--before-move needs --old-webhook with the URL of your app's present route")
+    if (oldWebhook !== undefined && oldWebhook === forwardTo)
+      throw usageError("--forward-to is Hookledger's route, so it must differ from --old-webhook")
     const file = findConfigFile(world.cwd, args.config)
     const outputFlags = [
       ...(out.json ? ['--json'] : []),
@@ -47,6 +63,8 @@ export const devCommand: CommandDef = command(
       port,
       host,
       forwardTo,
+      oldWebhook,
+      beforeMove,
       console: args.console !== false,
       worker: args.worker !== false,
     })
