@@ -1,46 +1,66 @@
-/** What a whole history came to: the figures that a person compares with what was sent. */
-import type { Database } from '../src/base/postgres/executor.ts'
-import type { Count } from '../src/operator/shared/row-values.ts'
-import type { ExpectedOutcome } from './simulation/expected-outcome.ts'
+/** What `npm start` prints at the end, for someone who sees Hookledger for the first time. */
+import type { DemoStage } from '../src/cli/dev/demo-slot.ts'
+import type { Style } from '../src/cli/format/output.ts'
+import { columns, joinLines, plural } from '../src/cli/format/table.ts'
+import { casesOf } from '../src/monitoring/health/summary.ts'
+import type { overview } from '../src/operator/status/overview.ts'
 
-/** How often each effect happened, reversals apart. */
-export interface EffectCount {
-  readonly effect_type: string
-  readonly effects: Count
+/** The keys are what `--json` prints. */
+export interface Summary {
+  readonly orders: number
+  readonly sales: number
+  readonly reordered: number
+  readonly mail_faults: number
+  /** What the console shows, so that the summary has the same figures and names. */
+  readonly overview: Pick<Awaited<ReturnType<typeof overview>>, 'prevented' | 'summary' | 'causes'>
+  /** Each result that is not the expected one. */
+  readonly differences: readonly string[]
 }
 
-/** Counts effects by type. */
-export async function countEffects(db: Database): Promise<EffectCount[]> {
-  return db.query<EffectCount>({
-    text: `select effect_type, count(*)::int as effects from ${db.schema}fulfillment_effects group by effect_type order by effect_type`,
-  })
-}
-
-type OrderRow = { order_id: string; state: string; entitled: boolean; effects: Count }
-
-/** Where the database disagrees with the provider's own objects, apart from the orders that were tampered with. */
-export async function orderDifferences(
-  db: Database,
-  outcomes: ReadonlyMap<string, ExpectedOutcome>,
-  tampered: ReadonlySet<string>,
-): Promise<string[]> {
-  const s = db.schema
-  const rows = await db.query<OrderRow>({
-    text: `select o.order_id, o.state,
-        exists (select 1 from ${s}entitlements t where t.order_id = o.order_id and t.active) as entitled,
-        (select count(*)::int from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'license') as effects
-      from ${s}orders o where o.order_id = any ($1::text[]) order by o.order_id`,
-    values: [[...outcomes.keys()]],
-  })
-  const found = new Map(rows.map((row) => [row.order_id, row]))
-  return [...outcomes].flatMap(([id, expected]) => {
-    if (tampered.has(id)) return []
-    const { state = 'pending', entitled = false, effects = 0 } = found.get(id) ?? {}
-    if (state !== expected.state)
-      return `order ${id} is ${state}, the provider says ${expected.state}`
-    if (entitled !== expected.entitled)
-      return `order ${id} ${entitled ? 'entitles' : 'does not entitle'}, the provider says otherwise`
-    if (effects === expected.licenses) return []
-    return `order ${id} has ${effects} licenses, the provider says ${expected.licenses}`
-  })
+/** It claims that everything came out right only if there is no difference. */
+export function summaryText(result: Summary, stage: DemoStage, style: Style): string {
+  if (result.differences.length > 0)
+    return joinLines([
+      '',
+      style.bad(
+        'The demo did not end as it should. Unless you have changed its data, report this as a bug:',
+      ),
+      ...result.differences.map((line) => `  ${line}`),
+    ])
+  const { prevented, summary, causes } = result.overview
+  const prevention = [
+    `${plural(prevented.recovered, 'lost webhook')} recovered from Stripe in the last 24 hours`,
+    `${plural(prevented.duplicates, 'duplicate')} counted once in the last 24 hours`,
+    `${plural(result.reordered, 'webhook')} out of order, with the same result`,
+    result.mail_faults > 0 &&
+      `${plural(result.mail_faults, 'failure')} of the email service, and no email arrived twice`,
+  ]
+  const steps = [
+    stage.consoleUrl && ['Fix the problems', stage.consoleUrl],
+    ['Buy a plan or credits', `${stage.provider.url}/`],
+    ['Order tickets', `${stage.printedUrl}/tickets`],
+    ['Follow a double payment', `${stage.world.program} explain eva@example.com`],
+  ]
+  return [
+    '',
+    style.strong(
+      `The demo shop handled ${plural(result.orders, 'ticket order')} and ${plural(result.sales, 'sale')} of plans and credits while things went wrong on purpose:`,
+    ),
+    ...prevention.filter((line) => line !== false).map((line) => `  ${style.good(line)}`),
+    'Each of those buyers has the right tickets, access and credits.',
+    '',
+    'It also planted problems for you, and you can finish each of them in the console.',
+    style.strong(summary.headline),
+    columns(
+      causes.map((each) => [
+        ' ',
+        String(casesOf(each)),
+        each.title.replace(/^.* fails/, 'The app fails'),
+      ]),
+      [1],
+    ),
+    '',
+    columns(steps.filter((step) => Array.isArray(step))),
+    'The shop keeps running until you press Ctrl-C.',
+  ].join('\n')
 }

@@ -10,7 +10,7 @@ const root = join(import.meta.dirname, '..')
 process.env.HOOKLEDGER_DATA_DIR ||= join(root, '.hookledger')
 globalThis.hookledgerProgram = 'npm run --silent hookledger --'
 if (!process.argv.some((word) => word === '--config' || word.startsWith('--config='))) {
-  process.argv.splice(2, 0, '--config', join(root, 'examples/demo/hookledger.config.ts'))
+  process.argv.splice(2, 0, '--config', join(root, 'demo/hookledger.config.ts'))
 }
 // `hookledger` and its subpaths mean the source.
 const sources = new Map(entryPoints(root).map(({ name, source }) => [name, join(root, source)]))

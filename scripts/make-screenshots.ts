@@ -79,16 +79,16 @@ try {
   await demo?.stop()
 }
 
-// The demo sells through its own workflows, so the pages of billing and of a shop come from browser tests.
+// The manual's pictures of customers and payments come from browser tests.
 execFileSync('npx', ['vitest', 'run', 'test/console/billing', 'test/console/overview'], {
   env: { ...process.env, HOOKLEDGER_SCREENSHOTS: folder },
   stdio: 'inherit',
 })
 
-/** The demo, once its simulation has ended, with its reconciliation and all that was tampered with. */
+/** The demo, once its simulation has ended, with its planted problems. */
 async function startDemo(): Promise<{ readonly url: string; stop(): Promise<void> }> {
   const data = mkdtempSync(join(tmpdir(), 'hookledger-screenshots-'))
-  const child = spawn(process.execPath, ['scripts/start.mjs', '--orders', '60'], {
+  const child = spawn(process.execPath, ['scripts/start.mjs'], {
     env: { ...process.env, HOOKLEDGER_DATA_DIR: data, PORT: '0' },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
@@ -116,8 +116,8 @@ async function whatToShow(url: string): Promise<Readonly<Record<string, string>>
     if (!response.ok) throw new Error(`${path} was answered ${response.status}`)
     return ((await response.json()) as { items: Record<string, string>[] }).items
   }
-  const [finding] = await list('/findings?state=unfinished&kind=tampered')
-  const [refunded] = await list('/orders?workflow=license&state=refunded')
+  const [finding] = await list('/findings?state=unfinished&kind=payment_held')
+  const [refunded] = await list('/orders?state=refunded')
   const order = refunded?.['order_id'] ?? finding?.['order_id'] ?? ''
   const [entitled] = await list('/entitlements?in_force=true')
   return {

@@ -65,6 +65,7 @@ export const lengthyFolders: readonly string[] = [
   'campaign',
   'cli',
   'console',
+  'demo',
   'engine/maintenance',
   'examples',
   'library/calls',

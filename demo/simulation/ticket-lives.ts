@@ -31,6 +31,11 @@ const lives: readonly Life[] = [
   { actions: ['pay', 'refund'], startsExpired: true, ends: ['refunded expired 0'] },
   { actions: ['pay'], ends: [issued] },
 ]
+/** Those that never open a problem. */
+export const untroubledLives: readonly Life[] = lives.filter(
+  ({ ends, startsExpired }) =>
+    !startsExpired && ends.every((end) => !/payment_held|refund_failed/.test(end)),
+)
 const total = 4900
 
 /** One row of `tickets.orders`. */
@@ -48,10 +53,14 @@ export interface TicketsReport {
 }
 
 /** Inserts carts of two seats, and enlarges the show so that they fit. */
-export async function openCarts(db: Database, count: number): Promise<Cart[]> {
+export async function openCarts(
+  db: Database,
+  count: number,
+  mix: readonly Life[] = lives,
+): Promise<Cart[]> {
   const carts: Cart[] = []
   for (let at = 0; at < count; at++) {
-    const life = lives[at % lives.length]!
+    const life = mix[at % mix.length]!
     const [row] = await db.query<{ id: string }>({
       text: `with room as (update tickets.shows set capacity = capacity + 2 where name = 'Jazz night' returning name)
         insert into tickets.orders (show, email, seats, total, status, expires_at)

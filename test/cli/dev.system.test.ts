@@ -289,9 +289,8 @@ describe('the emails of hookledger dev', () => {
 
   async function simulating(orders: number): Promise<{ process: Spawned; at: DevJson }> {
     const process = spawned(['dev'], {
-      NODE_OPTIONS: `--import=${compiled('demo/join-dev.ts')}`,
-      DEMO_ORDERS: String(orders),
-      DEMO_REPORT: 'yes',
+      NODE_OPTIONS: `--import=${compiled('test/cli/join-emails.ts')}`,
+      ORDERS: String(orders),
       HOOKLEDGER_DATA_DIR: ownDir,
       // A killed fetch is repeated when its lease ends, and the simulation waits only a minute for that.
       ...withDeadlines({ call: usersDeadlines.call, lease: usersDeadlines.lease }),
@@ -311,8 +310,7 @@ describe('the emails of hookledger dev', () => {
 
     const { process, at } = await simulating(15)
     await process.until(() => process.stdout.endsWith('simulation finished\n'))
-    expect(process.stdout).toContain('the mail service logged each email once')
-    expect(process.stdout).toMatch(/^ {2}emails +\d+ operations, \d+ calls, \d+ arrived, each/m)
+    expect(process.stdout).toContain('differences: []')
     const effects = await oncePool(at.databaseUrl, async (pool) => {
       const { rows } = await pool.query<{ order_id: string; state: string; operation: string }>(
         `select f.order_id, o.state, o.operation_id::text as operation
