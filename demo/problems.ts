@@ -94,7 +94,7 @@ class Shop {
     this.#run = stage.provider.double.all('checkout.session').length
   }
 
-  query<Row>(text: string, values: unknown[] = []): Promise<Row[]> {
+  query<Row extends object>(text: string, values: string[] = []): Promise<Row[]> {
     return this.#stage.db.query<Row>({ text, values })
   }
 

@@ -17,7 +17,7 @@ it('ends with a green overview', { timeout: 300_000 }, async () => {
   onTestFinished(async () => {
     dev.child.kill('SIGTERM')
     await dev.ended
-    await removeDataDir(dataDir)
+    removeDataDir(dataDir)
   })
   const browser = await launchBrowser()
   onTestFinished(() => browser.close())
