@@ -5,9 +5,7 @@ import {
   setup as setupStudio,
   studioBilling,
 } from '../examples/demo/studio.ts'
-import { emailDestination } from '../examples/shop/email-destination.ts'
-import { setup as setupTickets } from '../examples/tickets/box-office.ts'
-import { mailedOrders } from '../examples/tickets/mailed-orders.ts'
+import { setup as setupTickets, ticketOrders } from '../examples/tickets/box-office.ts'
 import { routes as ticketRoutes } from '../examples/tickets/pages.ts'
 
 export { drill } from '../examples/tickets/box-office.ts'
@@ -23,8 +21,7 @@ export const hookledger = createHookledger({
       apiBase: env['STRIPE_API_BASE'],
     }),
   },
-  destinations: { email: emailDestination(env['SHOP_EMAIL_URL']) },
-  orders: mailedOrders,
+  orders: ticketOrders,
   billing: { ...studioBilling, operatorActions: ['refund', 'cancel'] },
   // These make the demo show in seconds what takes minutes in production. Do not copy them.
   limits: { firstRetryMs: 10 },

@@ -1,12 +1,10 @@
-/** The run of `npm start`: buyers whose webhooks and emails go wrong, a few planted problems, and a comparison. */
+/** The run of `npm start`: buyers whose webhooks go wrong, a few planted problems, and a comparison. */
 import type { DemoStage } from '../src/cli/dev/demo-slot.ts'
 import { audit, defaultAuditLimits } from '../src/operator/audit/audit.ts'
 import { demoConfigs } from '../src/operator/shared/demo.ts'
 import { overview } from '../src/operator/status/overview.ts'
-import { seededMailFaults } from '../src/testing/simulators/mail/mail-faults.ts'
 import { plantProblems } from './problems.ts'
 import { reportBuyers, spendConcurrently } from './simulate-buyers.ts'
-import { reportMail } from './simulate-mail.ts'
 import { lifeOf, nextBuyers } from './simulation/buyer-lives.ts'
 import { demoChances } from './simulation/delivery-plan.ts'
 import { runSimulation } from './simulation/run-simulation.ts'
@@ -16,8 +14,6 @@ import { persistently, reconciled, settled } from './waits.ts'
 
 /** How late the simulated Stripe's lists show a record, in milliseconds. */
 const listLagMs = 1000
-/** The share of calls to the simulated mail service that go wrong. */
-const mailFaultShare = 0.2
 /** So many buyers start jobs at the end. */
 const spenders = 10
 
@@ -31,8 +27,8 @@ interface Crowd {
  *
  * @param size - The number of ticket buyers. About half as many buy from the catalogue.
  */
-export async function simulate(stage: DemoStage, size = 200): Promise<void> {
-  const { out, mail, sender, signal, db } = stage
+export async function simulate(stage: DemoStage, size = 100): Promise<void> {
+  const { out, sender, signal, db } = stage
   const { double } = stage.provider
   const { config } = stage.project.parts
   demoConfigs.add(config)
@@ -45,7 +41,6 @@ export async function simulate(stage: DemoStage, size = 200): Promise<void> {
   )
   // What a stopped run has left may still open its problems.
   await settled(stage)
-  mail.double?.misbehave(seededMailFaults(seed, mailFaultShare))
   const [unopened, { counts }] = await Promise.all([
     plantProblems(stage),
     runSimulation({
@@ -64,7 +59,6 @@ export async function simulate(stage: DemoStage, size = 200): Promise<void> {
   await reconciled(stage)
   await settled(stage)
   if (signal.aborted) return
-  mail.double?.misbehave(null)
   const jobs: string[] = []
   for (const buyer of buyers.slice(0, spenders))
     jobs.push(...(await spendConcurrently(stage.url, buyer)))
@@ -77,26 +71,22 @@ export async function simulate(stage: DemoStage, size = 200): Promise<void> {
 }
 
 async function compare(
-  { db, project, mail }: DemoStage,
+  { db, project }: DemoStage,
   { carts, buyers }: Crowd,
   jobs: readonly string[],
 ): Promise<Omit<Summary, 'reordered'>> {
   const { config } = project.parts
   const tickets = await reportTickets(db, carts)
   const catalogue = await reportBuyers(db, buyers, jobs)
-  const emails = await reportMail(db, [], mail.double)
   const { checks } = await audit(db, { ...defaultAuditLimits, pendingMs: config.limits.deferralMs })
   const { prevented, summary, causes } = await overview(db, config)
   return {
     orders: tickets.orders,
     sales: catalogue.sales,
-    mail_faults: Object.values(emails.service?.faults ?? {}).reduce((a, b) => a + b, 0),
     overview: { prevented, summary, causes },
     differences: [
       ...tickets.differences,
       ...catalogue.differences,
-      // A refund cancels an order's email if that is still being retried.
-      ...emails.differences.filter((line) => !/is canceled, and arrived [01] times$/.test(line)),
       ...checks.flatMap(({ holds, check }) =>
         holds ? [] : `the audit's check ${check} has failed`,
       ),

@@ -10,7 +10,6 @@ export interface Summary {
   readonly orders: number
   readonly sales: number
   readonly reordered: number
-  readonly mail_faults: number
   /** What the console shows, so that the summary has the same figures and names. */
   readonly overview: Pick<Awaited<ReturnType<typeof overview>>, 'prevented' | 'summary' | 'causes'>
   /** Each result that is not the expected one. */
@@ -32,8 +31,6 @@ export function summaryText(result: Summary, stage: DemoStage, style: Style): st
     `${plural(prevented.recovered, 'lost webhook')} recovered from Stripe in the last 24 hours`,
     `${plural(prevented.duplicates, 'duplicate')} counted once in the last 24 hours`,
     `${plural(result.reordered, 'webhook')} out of order, with the same result`,
-    result.mail_faults > 0 &&
-      `${plural(result.mail_faults, 'failure')} of the email service, and no email arrived twice`,
   ]
   const steps = [
     stage.consoleUrl && ['Fix the problems', stage.consoleUrl],
@@ -46,7 +43,7 @@ export function summaryText(result: Summary, stage: DemoStage, style: Style): st
     style.strong(
       `The demo shop handled ${plural(result.orders, 'ticket order')} and ${plural(result.sales, 'sale')} of plans and credits while things went wrong on purpose:`,
     ),
-    ...prevention.filter((line) => line !== false).map((line) => `  ${style.good(line)}`),
+    ...prevention.map((line) => `  ${style.good(line)}`),
     'Each of those buyers has the right tickets, access and credits.',
     '',
     'It also planted problems for you, and you can finish each of them in the console.',

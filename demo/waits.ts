@@ -5,7 +5,7 @@ import { isWorkedOff } from '../src/cli/dev/worked-off.ts'
 import { isMailSettled } from './simulate-mail.ts'
 
 /** After this long the demo goes on, and reports what is missing. */
-const patienceMs = 90_000
+const patienceMs = 180_000
 
 /** Repeats a query, because a visitor may kill the database, which then comes back. */
 export async function persistently<T>(ask: () => Promise<T>): Promise<T> {

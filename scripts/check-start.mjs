@@ -37,9 +37,8 @@ try {
   console.log(`simulation finished after ${Math.round((Date.now() - started) / 1000)} s`)
   if (/^\{|\b0001_/m.test(printed + narrated)) throw new Error('it printed JSON or migration names')
   const summary = [
-    /^The demo shop handled 200 ticket orders and 100 sales /m,
+    /^The demo shop handled 100 ticket orders and 50 sales /m,
     /^ {2}[1-9]\d* lost webhooks recovered from Stripe.*\n {2}[1-9]\d* duplicates counted once/m,
-    /^ {2}[1-9]\d* failures of the email service, /m,
     /^Each of those buyers has the right tickets, access and credits\.$/m,
     /^8 problems need your attention\.$/m,
     /\n\n(?:.+\n){5}simulation finished\n$/,
