@@ -25,7 +25,7 @@ interface Crowd {
 /**
  * Plays the demo, whose last line is `simulation finished`.
  *
- * @param size - The number of ticket buyers. About half as many buy from the catalogue.
+ * @param size - The number of ticket buyers. About a third as many buy from the catalogue.
  */
 export async function simulate(stage: DemoStage, size = 100): Promise<void> {
   const { out, sender, signal, db } = stage
@@ -36,8 +36,9 @@ export async function simulate(stage: DemoStage, size = 100): Promise<void> {
   double.setListLag(listLagMs)
   // The crowd needs nobody's help, so that the planted problems are the only ones.
   const carts = await openCarts(db, size, untroubledLives)
+  // A sale whose money has all gone back before it is recovered gets no receipt, so its result would vary.
   const buyers = nextBuyers(double, size / 2).filter(
-    (buyer) => !lifeOf(buyer).actions.includes('failRefund'),
+    (buyer) => !lifeOf(buyer).actions.some((each) => each === 'refund' || each === 'loseDispute'),
   )
   // What a stopped run has left may still open its problems.
   await settled(stage)

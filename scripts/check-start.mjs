@@ -37,7 +37,7 @@ try {
   console.log(`simulation finished after ${Math.round((Date.now() - started) / 1000)} s`)
   if (/^\{|\b0001_/m.test(printed + narrated)) throw new Error('it printed JSON or migration names')
   const summary = [
-    /^The demo shop handled 100 ticket orders and 50 sales /m,
+    /^The demo shop handled 100 ticket orders and 35 sales /m,
     /^ {2}[1-9]\d* lost webhooks recovered from Stripe.*\n {2}[1-9]\d* duplicates counted once/m,
     /^Each of those buyers has the right tickets, access and credits\.$/m,
     /^8 problems need your attention\.$/m,
