@@ -144,6 +144,7 @@ row('cancellation_failed', 'refund what was charged', {
 
 row('credits_unusable', 'give the lost credits', {
   app: billing,
+  failsAudit: true,
   async cause(shop) {
     await shop.buy('ada', 'pack')
     await shop.deliver()

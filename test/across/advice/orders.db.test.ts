@@ -232,6 +232,7 @@ row('buyers_skipped', 'mark them as another app’s', {
 
 row('unexplained_money', 'serve the buyer by hand', {
   app: sales,
+  failsAudit: true,
   async cause(shop) {
     const sale = await delivered(shop)
     // As after a fault in routing, the ledger has nothing of a sale that creates accepted.

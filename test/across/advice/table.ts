@@ -22,6 +22,8 @@ interface Row {
   readonly endsDaily?: true
   /** Set if the problem is that nothing runs. The cron route is then not called before the advice is followed. */
   readonly isIdle?: true
+  /** Set if `cause` damages Hookledger's tables for good. The daily audit must report that too. */
+  readonly failsAudit?: true
 }
 
 /** A problem as its owner sees it. Each step fails unless the printed advice names it. */
@@ -83,6 +85,13 @@ async function awaitProblem(shop, name) {
   throw new Error(`${name} never opened, but: ${JSON.stringify(await alarmsOf(shop))}`)
 }
 
+async function acceptDamage(shop) {
+  const problem = await awaitProblem(shop, 'audit_failed')
+  problem.says(/dismiss this with a date/)
+  for (const { id } of await shop.findings('audit_failed'))
+    await shop.cli(`problems dismiss ${id} --reason advised --yes --until 2100-01-01`)
+}
+
 async function alarmsOf(shop) {
   const causes = (await shop.causes()).map(({ text, action }) => `${text} ${action}`)
   return [...causes, ...(await shop.findings()).map(({ kind }) => kind)]
@@ -123,12 +132,14 @@ export function useTable(ShopKind = Shop) {
   }
 
   /** @param name - A kind of finding, or the code of a cause. */
-  function row(name: string, title: string, { app, cause, follow, money, endsDaily, isIdle }: Row) {
+  function row(name: string, title: string, given: Row) {
+    const { app, cause, follow, money, endsDaily, isIdle, failsAudit } = given
     it(`${name}: ${title}`, async () => {
       const shop = await open(app)
       const caused = await cause(shop)
       const problem = isIdle ? until(() => findProblem(shop, name)) : awaitProblem(shop, name)
       await follow(await problem, shop, caused)
+      if (failsAudit) await acceptDamage(shop)
       await shop.pass(endsDaily ? day + hour : 11 * minute)
       await expectRight(shop, 'at once', money)
 
