@@ -4,7 +4,7 @@ import {
   runAction,
   type CheckoutAction,
 } from '../src/testing/simulators/stripe/checkout/checkout-actions.ts'
-import { waitUntil } from './waits.ts'
+import { persistently, waitUntil } from './waits.ts'
 
 interface Problem {
   /** The kind of finding that it opens. */
@@ -88,6 +88,8 @@ class Shop {
   readonly #stage: DemoStage
   /** Gives each run on the same data other subjects. */
   readonly #run: number
+  /** Queries take turns here, because their wait for the stage's connection would have a time limit. */
+  #last: Promise<unknown> = Promise.resolve()
 
   constructor(stage: DemoStage) {
     this.#stage = stage
@@ -95,7 +97,11 @@ class Shop {
   }
 
   query<Row extends object>(text: string, values: string[] = []): Promise<Row[]> {
-    return this.#stage.db.query<Row>({ text, values })
+    const rows = this.#last.then(() =>
+      persistently(() => this.#stage.db.query<Row>({ text, values })),
+    )
+    this.#last = rows.catch(() => {})
+    return rows
   }
 
   async isOpen({ kind, evidence = '' }: Problem): Promise<boolean> {
