@@ -172,7 +172,8 @@ cross join lateral (select case
         where e.order_id = o.order_id and e.effect_type = 'item' and e.data @? '$.lots[*] ? (@.amount > 0 && !exists(@.trial))')
       and not exists (select from /* schema */credit_lots x where x.order_id = o.order_id offset 0) then false
     -- A subscription's own order has the access for a recurring line, unless it has stopped since, or had already
-    -- changed to a plan without access when it was first fetched.
+    -- changed to a plan without access when it was first fetched. An invoice that only the credit of a returned payment
+    -- has paid rightly gives no access.
     else not exists (
       select from jsonb_path_query(b.data, '$.lines[*]') x
       where x -> 'ids' ?| s.access_ids and x -> 'quantity' > '0' and x -> 'share' > '0' and not exists (
@@ -182,7 +183,7 @@ cross join lateral (select case
           and (y.state in ('ended', 'paused', 'past_due', 'unpaid') or y.workflow not like 'billing-stripe-%' or exists (
             select from /* schema */entitlements e where e.order_id = y.order_id and e.granted_by is not null
               and (not e.stated or coalesce(e.valid_until > l.occurred_at, true)) offset 0)
-            or (select prices <> '[]' and not prices ?| s.access_ids
+            or (select prices <> '[]' and not prices ?| s.access_ids or l.payments = '{}' and e.evidence -> 'memo' ? 'returned'
               from (select * from /* schema */ledger_decisions e where e.order_id = y.order_id offset 0) e,
                 jsonb_path_query_array(e.evidence, '$.memo.items[*].price') prices
               where e.evidence ? 'memo' order by e.decision_id desc limit 1))

@@ -87,10 +87,11 @@ describe('what is left on the balance', () => {
   test('stays reported while it buys credits, with advice to take them back', async () => {
     const shop = await yearToMonthly('stripe')
     await chargeBack(shop)
-    // Stripe lists sales for only 30 days, so reconciliation must run in between.
-    for (const days of [1, 16, 16]) await shop.pass(days * day)
+    await shop.problems()
+    await shop.pass(33 * day)
     expect((await shop.billing.access(subject)).balances.tokens).toBeGreaterThan(0)
-    expect(await shop.problems()).toContain('balance_unbacked')
+    // The renewal took no money and gives no access, so it is no `unexplained_money`.
+    expect([await shop.problems(), await shop.seats()]).toEqual([['balance_unbacked', kind], 0])
     const { advice } = await findProblem(shop, 'balance_unbacked')
     expect(advice).toContain('"hookledger credits take-back"')
   })
