@@ -125,3 +125,51 @@ test.each(['stripe', 'paddle'])(
     expect(await shop.seats()).toBe(1)
   },
 )
+
+test('an import of two subscriptions keeps its access if the payment of one is kept', async () => {
+  const product = (id, name) => ({ ids: { old: id, next: id }, entitlements: { [name]: 1 } })
+  const products = { pro: product('1002', 'seats'), extra: product('1003', 'extra') }
+  const sources = { old: 'old', next: 'next' }
+  const shop = await open({ from: 'stripe', to: 'stripe', sources, billing: { products } })
+  await shop.start({ adds: false })
+  const extra = await shop.checkout({ source: 'old', product: 'extra' })
+  const { api } = shop.next
+  const priceOf = (key) => api.all('price').find((each) => each.lookup_key === key).id
+  api.createSubscription({
+    customer: api.createCustomer().id,
+    price: priceOf('1002'),
+    more: [{ price: priceOf('1003') }],
+    metadata: shop.billing.tag(subject),
+    anchor: Math.floor(Date.parse(shop.first.end) / 1000),
+    proration: 'none',
+  })
+  for (const { subscription } of [shop.first, extra]) shop.old.end(subscription)
+  await shop.deliver()
+  await chargeBack(shop)
+  expect((await shop.billing.access(subject)).entitlements.extra).toBe(1)
+  expect(await shop.problems()).toContain(kind)
+})
+
+test('a declined upgrade gives no grace period after a chargeback', async () => {
+  const shop = await imported('stripe')
+  await chargeBack(shop)
+  const { api } = shop.next
+  api.changeSubscription(shop.moved, { quantity: 5, proration: 'invoice', outcome: 'failed' })
+  await shop.deliver()
+  expect([api.find('subscription', shop.moved).status, await shop.seats()]).toEqual(['past_due', 0])
+})
+
+test('a failed first charge keeps its grace if only a duplicate renewal is charged back', async () => {
+  const shop = await open({ from: 'stripe', to: 'stripe' })
+  await shop.start()
+  await shop.import()
+  shop.next.api.setCard(shop.next.api.all('customer')[0].id, 'declines')
+  await shop.passEnd()
+  shop.old.end(shop.first.subscription)
+  shop.old.api.closeDispute(shop.old.dispute(shop.old.api.all('invoice').at(-1).id).id, 'lost')
+  await shop.deliver()
+  expect(await shop.billing.account(subject)).toMatchObject({
+    status: 'past_due',
+    entitlements: { seats: 1 },
+  })
+})

@@ -92,7 +92,7 @@ function refundedPeriod(
     const otherEnds = [...formerEnds.values(), ...payers.map((each) => keptEndMs(each, held))]
     const moversUnits = payers
       .flatMap(({ sales }) => keptUnits(sales))
-      .filter(({ plan }) => period.lines.some((line) => line.plan === plan))
+      .filter(({ plan }) => subscription.plans.includes(plan))
     const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...otherEnds)
     // Some of the seats or items are paid until `keptMs`, and all of them until `wholeMs`.
     const keptMs = Math.max(paidUntilMs([...units, ...moversUnits]), coveredMs)

@@ -60,7 +60,11 @@ export function returnedAccess(followed: Followed): Pick<Memo, 'returned' | 'has
   if (to === 'past_due') {
     // A grace period is for a buyer who has been paying, even if only for some of the last sale's lines.
     const isPartlyKept = billed.sales.some((sale) => sale.order === last.order && !gone.has(sale))
-    return isPartlyKept ? {} : { hasNoGrace: true }
+    // A mover's old subscription may have renewed by mistake. The payment for the time before the failed charge counts.
+    const failedMs = Date.parse(subscription.unpaidSince ?? subscription.periodStart ?? '')
+    const isDuplicate =
+      billed !== own && billed.sales.some((sale) => !gone.has(sale) && endsAround(sale, failedMs))
+    return isPartlyKept || isDuplicate ? {} : { hasNoGrace: true }
   }
   const { payments = [], memo } = input.context ?? {}
   const isRenewing = renews(subscription)
@@ -139,12 +143,12 @@ function formerOf(
   if (!hasFreeDays && !isUnbilled(own, subscription)) return undefined
   const hasBoughtPlan = ({ period }: SubscriptionSale): boolean =>
     period?.lines.some(({ plan }) => own.plans.includes(plan)) === true
-  // An import's first charge is due at the end of its period, or at the start of the one that has failed.
+  // An import's first charge is due at the end of its period. A past due one may owe that charge, or only an upgrade.
   const { periodStart, periodEnd, status } = subscription
-  const importEnd = status === 'past_due' ? periodStart : periodEnd
-  const endMs = Date.parse((hasFreeDays ? own.memo?.trialEnd : importEnd) ?? '')
+  const importEnds = status === 'past_due' ? [periodStart, periodEnd] : [periodEnd]
+  const ends = (hasFreeDays ? [own.memo?.trialEnd] : importEnds).map((end) => Date.parse(end ?? ''))
   const hasBoughtDays = (sale: SubscriptionSale): boolean =>
-    hasBoughtPlan(sale) && Math.abs((sale.period?.endMs ?? 0) - endMs) <= periodSlackMs
+    hasBoughtPlan(sale) && ends.some((endMs) => endsAround(sale, endMs))
   const earlier = all.slice(0, all.indexOf(own)).filter(({ source }) => source !== own.source)
   const latestWith = (matches: typeof hasBoughtPlan): PaidSubscription | undefined =>
     earlier.findLast(({ sales }) => sales.some(matches))
@@ -153,6 +157,10 @@ function formerOf(
     latestWith(hasBoughtDays) ??
     (hasFreeDays ? latestWith(hasBoughtPlan) : undefined)
   )
+}
+
+function endsAround({ period }: SubscriptionSale, ms: number): boolean {
+  return Math.abs((period?.endMs ?? 0) - ms) <= periodSlackMs
 }
 
 /**
