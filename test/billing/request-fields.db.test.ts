@@ -17,6 +17,7 @@ it('refuses any unknown field of any call', async () => {
       message: expect.stringContaining(`billing.${call} has no field "colour"`),
     })
   await expect(billing.limit(subject, 'pro', { trx: {} } as never)).rejects.toThrow('"tx"?')
+  await expect(billing.history(subject)).rejects.toThrow('an object instead of a string')
   expect(await billing.grantCredits({ ...credits, ...by })).toEqual({ balance: 1 })
 })
 
