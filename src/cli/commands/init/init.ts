@@ -220,7 +220,7 @@ function steps(
   const startApp = [
     isNext
       ? 'Copy .hookledger/dev.env to .env.development.local, and start the app.'
-      : 'Start the app with the variables in .hookledger/dev.env.',
+      : 'Start the app with the variables that dev writes, as in: npx tsx --env-file=.hookledger/dev.env app.ts',
   ]
   const startShop =
     server === undefined
