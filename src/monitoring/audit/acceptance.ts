@@ -1,4 +1,5 @@
 /** P1: every acknowledged event is in the inbox, with the bytes that arrived. */
+import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { checksOf } from './checks-of.ts'
 
 /** Every event that is not finished, with the day under which its body is kept. */
@@ -9,7 +10,7 @@ export function unfinishedSql(s: string): string {
     .join(' union all ')
 }
 
-export const acceptedChecks = checksOf('P1', {
+export const acceptedChecks: readonly AuditCheck[] = checksOf('P1', {
   database_went_back: {
     holds: 'no confirmed commit is lost, or recovery from the loss is complete',
     hasOwnAlarm: true,

@@ -1,7 +1,8 @@
 /** P7: a checkpoint is never ahead of what a reconciliation run has scanned. */
+import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { checksOf } from './checks-of.ts'
 
-export const checkpointChecks = checksOf('P7', {
+export const checkpointChecks: readonly AuditCheck[] = checksOf('P7', {
   checkpoint_ahead: {
     holds: 'no checkpoint is ahead of the records that were available',
     sql: (s) => `select n.provider || ':' || n.provider_account || ' ' || c.kind as key,

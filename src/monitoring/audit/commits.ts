@@ -1,4 +1,5 @@
 /** P2: no effect happens twice. P3: what belongs together was committed together. */
+import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { schemaGuards } from '../registry/guards.ts'
 import { checksOf, type Check } from './checks-of.ts'
 
@@ -14,7 +15,7 @@ function twice(holds: string, table: string, key: readonly string[], where = '')
 /** Kinds of decisions that change something, and so may stand behind an effect. */
 const changing = `('fulfilled', 'moved', 'reversed', 'adopted', 'repaired', 'redecided', 'opened')`
 
-export const onceChecks = checksOf('P2', {
+export const onceChecks: readonly AuditCheck[] = checksOf('P2', {
   effect_twice: twice('no effect is recorded twice', 'fulfillment_effects', [
     'order_id',
     'effect_type',
@@ -52,7 +53,7 @@ export const onceChecks = checksOf('P2', {
   },
 })
 
-export const commitChecks = checksOf('P3', {
+export const commitChecks: readonly AuditCheck[] = checksOf('P3', {
   effect_without_decision: {
     holds: 'every effect was committed with the decision that created it',
     sql: (s) => `select concat_ws('/', e.order_id, e.effect_type, e.effect_reference) as key,

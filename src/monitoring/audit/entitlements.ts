@@ -1,4 +1,5 @@
 /** P4: an entitlement is active exactly when its order grants it. */
+import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { promisedConstraints } from '../../base/postgres/schema/schema-checks.ts'
 import { checksOf } from './checks-of.ts'
 
@@ -7,7 +8,7 @@ const namesGrant = `(jsonb_typeof(d.evidence -> 'granted') = 'array'
           and d.evidence -> 'granted' ? (t.subject || ' ' || t.entitlement))
         or position('\\' in t.subject || t.entitlement) > 0`
 
-export const entitledChecks = checksOf('P4', {
+export const entitledChecks: readonly AuditCheck[] = checksOf('P4', {
   entitled_without_state: {
     holds: 'an entitlement is active only while its order is in a state that grants access',
     knownByFinding: true,

@@ -1,4 +1,5 @@
 /** P8: every change has a recorded reason, and records are only ever added. */
+import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { schemaGuards } from '../registry/guards.ts'
 import { checksOf } from './checks-of.ts'
 
@@ -42,7 +43,7 @@ function unexplainedOrders(s: string): string {
     where not exists (select 1 from ${s}ledger_decisions d where d.order_id = o.order_id)`
 }
 
-export const explainedChecks = checksOf('P8', {
+export const explainedChecks: readonly AuditCheck[] = checksOf('P8', {
   decision_without_reason: {
     holds: 'every decision has a reason, an actor and a workflow version',
     sql: (s) => `select 'decision:' || decision_id as key,

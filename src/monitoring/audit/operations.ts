@@ -2,10 +2,11 @@
  * P6: an operation has one request, is called only after its commit, and is never repeated
  * in a way that its destination cannot deduplicate.
  */
+import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { phrases } from '../../base/core/stored-phrases.ts'
 import { checksOf } from './checks-of.ts'
 
-export const operationChecks = checksOf('P6', {
+export const operationChecks: readonly AuditCheck[] = checksOf('P6', {
   operation_twice: {
     holds: 'operation ids are unique',
     onHeap: true,

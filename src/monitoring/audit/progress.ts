@@ -1,11 +1,11 @@
 /** P5: unfinished work has a deadline and, after it, a finding with an owner. */
 import { featureSchemas } from '../registry/schemas.ts'
-import { milliseconds } from '../../library/calls/audit-check.ts'
+import { milliseconds, type AuditCheck } from '../../library/calls/audit-check.ts'
 import { unfinishedSql } from './acceptance.ts'
 import { checksOf } from './checks-of.ts'
 import { isAlarmSql } from '../registry/finding-kinds.ts'
 
-export const progressChecks = checksOf('P5', {
+export const progressChecks: readonly AuditCheck[] = checksOf('P5', {
   event_in_no_state: {
     holds: 'every event is finished or in a queue',
     sql: (
