@@ -248,7 +248,8 @@ const seeds: readonly string[] = [
   `insert into fetches (order_id, source_id, kind, object_id, workflow, event_type, event_key, wanted) values ('o9', 1, 'plan', 'p9', 'probe', 'look', 1, 1)`,
   `insert into inbox_dead (event_key, received_on, reason, attempts) values (900001, current_date, 'x', 3)`,
   `insert into inbox_delayed (event_key, received_on, attempts, due_at, last_error) values (900002, current_date, 1, now(), 'x')`,
-  `insert into event_failures (event_key, subject, cause) values (900002, '${ada}', 'x')`,
+  // An erasure waits for an event that still fails, so this row has no unfinished event.
+  `insert into event_failures (event_key, subject, cause) values (900004, '${ada}', 'x')`,
   `insert into inbox_ignored (event_key, received_on, reason, event_type) values (900003, current_date, 'x', 'custom')`,
   `insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
    values ('00000000-0000-4000-8000-000000000001', 'lag', 'order_stuck', 'low', 'ops', '{}', now())`,
