@@ -15,7 +15,7 @@ import { billingOrderId, workflowName, type OrderKind, type SyncProblem } from '
 import { recordOf, type SaleRecord } from '../rules/sale/record.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { Ledger } from '../../engine/ledger/ledger.ts'
-import { isReturnUndone } from '../rules/sale/returned-retry.ts'
+import { isGoingBack, isReturnUndone } from '../rules/sale/returned-retry.ts'
 import { hasWithheldEffect } from '../../engine/workflow/define/built-in.ts'
 import type { OrderLedger } from '../../engine/workflow/order.ts'
 import type { MadeEvent } from '../../engine/workflow/provider-reads/records.ts'
@@ -306,7 +306,9 @@ function plan(
   if (
     hasWithheldEffect(order.effects) &&
     record.items.length === 0 &&
-    (order.state !== 'paid' || !isReturnUndone(record))
+    (order.state !== 'paid' ||
+      !isReturnUndone(record) ||
+      isGoingBack(catalogue, record, order.effects))
   )
     return undefined
   if (!lowers && wouldEnd(catalogue, order, record)) return undefined

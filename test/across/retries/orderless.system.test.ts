@@ -131,3 +131,17 @@ it("stops the slow retries of the app's own workflow at a dispute, until that is
   await shop.wait(4 * hour, 2 * hour)
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
+
+it("stops a replay of the app's own workflow after a refund, until it is replayed by id", async () => {
+  const { shop, paymentIntent, repair } = await inOwnWorkflow('effect')
+  shop.stripe.refund({ paymentIntent })
+  await shop.receive()
+  repair()
+  const [key] = await shop.column('select event_key from inbox_dead')
+  for (const target of ['--failed', `event:${key}`]) {
+    expect(await shop.served()).toEqual([])
+    await release.run(shop.instance(release), `replay ${target} --reason fixed`)
+    await shop.cron()
+  }
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})

@@ -123,6 +123,57 @@ it.each(['outbox', 'fulfill'])('repeats no uncertain call of %s after a refund',
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
 
+it('revokes after an uncertain grant in a sequence', async () => {
+  const shop = await open('fulfill')
+  const send = ({ order, outbox }) =>
+    outbox.add({ to: 'licenses', key: `${order.id}:${order.state}`, body: {} })
+  const call = async () => void (await shop.pool.query(`insert into shop.served values ('call')`))
+  shop.options = {
+    destinations: {
+      licenses: release.custom({ contract: { idempotency: 'key', sequence: 'order' }, call }),
+    },
+    orders: {
+      ...shopOptions(release, shop).orders,
+      fulfill: send,
+      changed: (context) => context.order.state === 'refunded' && send(context),
+    },
+  }
+  shop.app = shop.instance(release)
+  await shop.break()
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(5 * minute)
+  expect([await shop.served(), await shop.problems()]).toEqual([['call', 'call'], []])
+})
+
+it.each(['the rest', 'an earlier attempt'])(
+  'withholds a sale during a pending refund after news of %s',
+  async (news) => {
+    const shop = await open('inTransaction')
+    const { paymentIntent } = await shop.failSale()
+    const refund = (amount, status = 'pending') =>
+      shop.stripe.refund({ paymentIntent, amount, status })
+    if (news !== 'the rest') shop.stripe.failRefund(refund(4900).id)
+    const earlier = shop.events.splice(0)
+    const { id } = refund(news === 'the rest' ? 4000 : 4900)
+    if (news === 'the rest') refund(900, 'succeeded')
+    await shop.deliver()
+    await shop.repair()
+    await shop.wait(10 * minute, 5 * minute)
+    await shop.deliver(earlier)
+    await command(shop, 'billing sync --apply --reason catalogue')
+    await shop.cron()
+    expect(await shop.served()).not.toContain('paid')
+
+    shop.stripe.failRefund(id)
+    await shop.deliver()
+    expect((await shop.served()).filter((hook) => hook === 'paid')).toEqual(['paid'])
+  },
+)
+
 it.each([0, 900])('withholds a sale during a pending refund of all but %i', async (first) => {
   const shop = await open('inTransaction')
   const { paymentIntent } = await shop.failSale()

@@ -58,7 +58,7 @@ import {
   type ItemData,
   type SaleRecord,
 } from './record.ts'
-import { retryStep, type RetryStep } from './returned-retry.ts'
+import { notesOfWithheld, retryStep, type RetryStep } from './returned-retry.ts'
 import { isReturned, skipEffect, skipFlags, withoutSkipped } from './skipped-paid.ts'
 import { missingCredits, remainingMonths } from './supplements.ts'
 
@@ -228,6 +228,7 @@ function apply(
   // The items come last here, so that no hook reports a failed refund of what was never given.
   if (retry === 'resume') grant(catalogue, changes, input, record)
   if (retry === 'withhold' && !isForeign) changes.effects.push(withheldEffect)
+  changes.effects.push(...notesOfWithheld(input, record, retry))
   // Reconciliation only reports them. A repair brings its own `fetched`, and applies them.
   if (command?.action === 'history' && command.fetched === undefined) {
     const flag = lateReturnsFlag(record, changes.announcements, subject)

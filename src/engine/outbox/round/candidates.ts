@@ -123,8 +123,10 @@ export async function sortCandidates(
   const traits = traitsOf(ctx.destination)
   const orders = await lockOrders(ctx.db.schema, tx, due)
   // A lookup delivers nothing. An uncertain call that moves money may itself have made the refund.
+  // In a sequence it may have granted access, and stopping it would also block the call that revokes that.
+  const stopsUncertain = !traits.isUnrepeatable && ctx.destination.contract.sequence !== 'order'
   const mayDeliver = (standing: OperationStanding): boolean =>
-    !standing.uncertain || (!traits.isUnrepeatable && planOf(standing, traits).act === 'call')
+    !standing.uncertain || (stopsUncertain && planOf(standing, traits).act === 'call')
   const retries = due.filter((each) => each.isLate && !each.blocked && mayDeliver(each.standing))
   const ids = retries.map(({ operationId }) => operationId)
   const returnedIds = await returnedOperations(ctx.db.schema, tx, ids)

@@ -2,7 +2,7 @@
  * Keeps a retry from doing what has become wrong since its event first failed. A first attempt needs no query here.
  *
  * - A handler stops if its payment is refunded in full or disputed, and its event is dead until that is undone.
- * - So does the app's own workflow, from its first slow retry on. Before that, it gets its events as they come.
+ * - So does the app's own workflow, once its event has been dead. Before that, it gets its events as they come.
  * - A handler's slow retry stops if a later event about the same object has succeeded.
  * - `orders` and billing learn of such a refund or dispute, and then only record the money.
  */
@@ -47,7 +47,7 @@ export async function stoppedHandlers(
   if (events.length === 0) return new Map()
   const rows = await tx.query<{ stop: Stop | null }>({
     text: `select case when not has_failed and (f.retry_until = ${overruledSql} or f.event_key is null and not is_plain) then null
-        when not has_handler and not is_slow and f.is_returned is not true then null
+        when not has_handler and not is_slow and f.is_returned is not true and (has_failed or f.event_key is null) then null
         when takes_money and coalesce(${s}is_payment_returned(key, null), f.is_returned) then 'returned'
         when has_handler and is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
       from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[], $5::boolean[], $6::boolean[])
@@ -65,10 +65,12 @@ export async function stoppedHandlers(
   const stops = new Map(
     events.flatMap((event, index) => (rows[index]?.stop ? [[event, rows[index].stop]] : [])),
   )
-  // `orders` or billing must still record such an event.
-  const shared = [...stops.keys()].filter(
-    (event) => companions.has(event) && !(own.has(event) && isSlow(event)),
-  )
+  const stopsWorkflow = (event: InboxEvent): boolean =>
+    own.has(event) &&
+    stops.get(event) === 'returned' &&
+    (isSlow(event) || !hasFailed(claimedOf(event).row))
+  // Any other workflow must still record such an event.
+  const shared = [...stops.keys()].filter((event) => companions.has(event) && !stopsWorkflow(event))
   if (shared.length > 0)
     await tx.query({
       text: `select ${s}copy_event(key, $2) from unnest($1::bigint[]) key`,
