@@ -52,6 +52,8 @@ it('shows a shop with a cron route its causes as text, and leads to the waiting 
     'select event_id from inbox_delayed join inbox_events using (event_key)',
   )
   await go(`/events/stripe:stripe:test/${id}`)
+  expect(await page.locator('.banner').innerText()).not.toMatch(/fulfill fails|TypeError/)
+  await page.getByText('Details for a developer').click()
   await expect
     .poll(() => page.locator('main').innerText())
     .toMatch(

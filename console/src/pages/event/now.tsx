@@ -6,7 +6,7 @@ import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { linkOf } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
-import { wordsOf } from '../../words.ts'
+import { plainTitle, wordsOf } from '../../words.ts'
 import type { EventRecord } from '../types.ts'
 
 /** One banner: the state in a sentence. */
@@ -51,8 +51,7 @@ function told(record: EventRecord): Told {
         icon: 'alert',
         text: (
           <>
-            <strong>{visibleText(problem?.title ?? 'Processing failed')}.</strong>{' '}
-            {visibleText(event.last_error ?? 'No reason was kept.')}
+            <Failure title={problem?.title ?? 'Processing failed'} error={event.last_error} />
             {isSettled(problem?.dismissed_until ?? null) ? (
               <p>
                 Its problem is settled, so its work may have been done by hand. Nothing retries it.
@@ -103,6 +102,18 @@ function told(record: EventRecord): Told {
   }
 }
 
+function Failure({ title, error }: { title: string; error: string | null }): ReactNode {
+  return (
+    <>
+      <strong>{plainTitle(title)}.</strong>
+      <details className="more">
+        <summary>Details for a developer</summary>
+        {visibleText(`${title}. ${error ?? 'No reason was kept.'}`)}
+      </details>
+    </>
+  )
+}
+
 function Retrying({
   title,
   advice,
@@ -114,7 +125,7 @@ function Retrying({
 }): ReactNode {
   return (
     <>
-      <strong>{visibleText(title)}.</strong> {visibleText(event.last_error ?? '')}
+      <Failure title={title} error={event.last_error} />
       <p>{visibleText(advice)}</p>
       {event.next_attempt_at !== null && (
         <p>

@@ -36,7 +36,6 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
   const [isOpen, setOpen] = useState(false)
   const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) }
   const to = useBuyersPage(cause) ?? pageOf(cause)
-  // Only a developer knows the hook's name, so that opens with the advice.
   const isHook = cause.code === 'hook_fails'
   const title = plainTitle(cause.title)
   const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
@@ -65,7 +64,14 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
         </Link>
       )}
       <div className="cause-advice" hidden={!isOpen}>
-        <p>{visibleText(isHook ? `${cause.title}. ${cause.reason}` : cause.reason)}</p>
+        {isHook ? (
+          <details className="more">
+            <summary>Details for a developer</summary>
+            {visibleText(`${cause.title}. ${cause.reason}`)}
+          </details>
+        ) : (
+          <p>{visibleText(cause.reason)}</p>
+        )}
         <p>
           <strong>Next step:</strong> {adviceText(cause.action)}
         </p>
