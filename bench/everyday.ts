@@ -42,6 +42,7 @@ const budgets: Figures = {
   doctor_requests: 30,
   explain_40_orders_vs_10: 1,
   keep_buyers_vs_a_tenth: 13,
+  reconcile_vs_a_tenth: 2,
 }
 
 const calls = 300
