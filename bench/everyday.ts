@@ -248,14 +248,19 @@ async function explainTeams({ pool, meter, hookledger }: Shop): Promise<Figures>
   return { explain_statements: many, explain_40_orders_vs_10: many / few }
 }
 
-async function erasures({ pool, meter, hookledger }: Shop): Promise<Figures> {
-  const [first = '', second = ''] = await packBuyers(pool, 2)
+async function erasures({ pool, meter, hookledger, rounds }: Shop): Promise<Figures> {
   const db = partsOf(hookledger).database()
-  const call = await meter.measure(() => hookledger.erase({ subject: first, ...by }))
-  const command = await meter.measure(() =>
-    applyErasure(db, { subject: second, confirm: second, ...by }),
-  )
-  return { erase_apply_vs_erase: command.cpu_ms / call.cpu_ms }
+  const ratios: number[] = []
+  // The first turn does not count, because a connection compiles the functions at their first use.
+  for (let turn = 0; turn <= rounds; turn++) {
+    const [first = '', second = ''] = await packBuyers(pool, 2)
+    const call = await meter.measure(() => hookledger.erase({ subject: first, ...by }))
+    const command = await meter.measure(() =>
+      applyErasure(db, { subject: second, confirm: second, ...by }),
+    )
+    if (turn > 0) ratios.push(command.cpu_ms / call.cpu_ms)
+  }
+  return { erase_apply_vs_erase: median(ratios) }
 }
 
 /** A manual run after one that has caught up. At 150 sales a day, both histories fill its share of 5,000 older orders. */
