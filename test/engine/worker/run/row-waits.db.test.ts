@@ -24,7 +24,8 @@ beforeAll(async () => {
   bench = await createProbe({
     workflows: [],
     handlers: [sell],
-    limits: { maxAttempts: 1, lockTimeoutMs: 20, firstRetryMs: 5000 },
+    // A shorter timeout can also end the worker's own write of the failure, as while a vacuum locks that table.
+    limits: { maxAttempts: 1, lockTimeoutMs: 500, firstRetryMs: 5000 },
   })
   await bench.rows('create table public.stock as select 0 as sold')
 })
