@@ -1,5 +1,4 @@
 /** A process with many callers. It prints the key of each job that was charged, until all are done. */
-import { writeSync } from 'node:fs'
 import { createHookledger, stripe } from 'hookledger'
 
 const [database, jobs] = process.argv.slice(2)
@@ -20,7 +19,8 @@ async function caller() {
       n % 3 === 0
         ? await billing.reserve({ ...job, amount: 5 }).then(() => billing.settle(job))
         : await billing.spend(job)
-    writeSync(1, `${job.key} ${replayed}\n`)
+    // Waiting for the write keeps this process from running far ahead of a slow reader.
+    await new Promise((resolve) => process.stdout.write(`${job.key} ${replayed}\n`, resolve))
   }
 }
 await Promise.all(Array.from({ length: 32 }, caller))
