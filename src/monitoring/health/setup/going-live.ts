@@ -55,7 +55,8 @@ async function providerChecks(
 ): Promise<LiveCheck[]> {
   const { name, source } = configured
   if (source.records === undefined || source.problem || source.forAccount) return []
-  // What somebody has accepted on purpose must not stop each deploy.
+  // An owner can dismiss the problem of a key or endpoint, as when they leave out an event type on purpose.
+  // `doctor` then does not fail for it, because a deploy that runs `doctor` would otherwise stop every time.
   const dismissed = await db.query<{ kind: string }>({
     text: `select kind from ${db.schema}findings where kind in ('key_refused', 'endpoint_unfit')
       and state = 'dismissed' and dismissed_until > now() and evidence ->> 'source' = $1`,
