@@ -18,12 +18,14 @@ export type FindingKind = GenericKind | (typeof moneyFindingKinds)[number] | 'mo
 const collectDraft =
   "finalize and collect the subscription's latest invoice at the provider, which makes it active again"
 
-function unpaidAdvice({ cause_code: code, cause_detail: pause }: Evidence): string {
+function unpaidAdvice({ cause_code: code, cause_detail: detail }: Evidence): string {
   const gift = 'or dismiss this if the access is a gift.'
   if (code === 'paused')
-    return `Resume collection at the provider, add '${String(pause)}' to billing.pausedBy so that such a pause ends access, ${gift}`
+    return `Resume collection at the provider, add '${String(detail)}' to billing.pausedBy so that such a pause ends access, ${gift}`
   if (code === 'draft_invoice')
     return `Finalize and collect the subscription's draft invoices at the provider, which shows what holds them back. Otherwise cancel the subscription, ${gift}`
+  if (code === 'fee')
+    return `If ${String(detail)} is a fee, have a developer list it in a product without entitlements, and run hookledger billing sync --lower --apply. If it should buy the plan for life, have them list it in the plan's ids.`
   return `Collect the payment or cancel the subscription at the provider, ${gift}`
 }
 
@@ -33,7 +35,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     ...contradiction('high'),
     label: 'access without payment',
     meaning:
-      'A subscription gives more than its paid invoices cover, or its renewal has been a draft for five days. See [money checks](../operations/reconciliation.md#money-checks).',
+      'A subscription gives more than its paid invoices cover, its renewal has been a draft for five days, or a setup fee from before 0.13.0 gives its plan for life. See [money checks](../operations/reconciliation.md#money-checks).',
     cause: 'The customer has {has}, but paid for {paid_for}.',
     plainCause: 'A subscription gives more than its paid invoices cover.',
     advice: unpaidAdvice,

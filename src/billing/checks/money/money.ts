@@ -24,6 +24,7 @@ import {
   type Cancellation,
 } from './cancellations.ts'
 import { creditMismatches } from './credits.ts'
+import { feeMismatches } from './fees.ts'
 import { freeUpgradeMismatch } from './free-days.ts'
 import { ignoredPayments, stillIgnored } from './ignored.ts'
 import { isExplained } from './item-changes.ts'
@@ -162,6 +163,7 @@ async function checkSubscription(
     mismatches.push(quantity)
   const freeUpgrade = freeUpgradeMismatch(terms, of, nowMs)
   if (freeUpgrade) mismatches.push(freeUpgrade)
+  mismatches.push(...(await feeMismatches(s, tx, terms, of)))
   const { repair } = of.memo
   const atProvider = repair ? { ...of, memo: { ...of.memo, endsAt: repair.providerEnd } } : of
   const differing = recordDiffers(of, subscriptionDifferences(terms, atProvider))
