@@ -13,7 +13,8 @@ export function unservedLines(sale: UnservedSaleView, style: Style): string[] {
     `since ${moment(sale.since)}`,
     reminder !== null && `reminder on ${moment(reminder)}`,
     problem !== null && `problem ${problem.slice(0, 8)}`,
-    event !== null && `event ${event.id}`,
+    // `replay` takes the id without its source.
+    event !== null && `event ${event.id.slice(event.id.indexOf('/') + 1)}`,
   ]
   return [
     style.bad(`${sale.sale ?? sale.id} is paid and not served. ${sale.why}`),
