@@ -81,8 +81,9 @@ export interface Hooks<ProductName extends string = string> {
    * A function or a destination's name. Runs after the commit, at least once. A function that throws is retried for
    * three days. After a timeout or a crash it gets only ten calls, and then an operator decides.
    *
-   * An order's hooks run in sequence, through the outbox destination `billing-hooks`. A destination
-   * receives the event without `state`.
+   * An order's hooks run in sequence, through the outbox destination `billing-hooks`. If a full refund or a dispute
+   * stops the retries of `paid`, `refunded` and `disputed` still run, because the failed call may have done a part of
+   * its work. A destination receives the event without `state`.
    */
   readonly afterCommit?:
     | { readonly [H in Hook]?: string | ((event: HookEvent<ProductName>) => unknown) }

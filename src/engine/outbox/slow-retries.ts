@@ -51,19 +51,19 @@ export async function returnedOperations(
 }
 
 /**
- * Whether the operation `o` would deliver what has been refunded or disputed. One whose order has left its
+ * Whether the operation with this alias would deliver what has been refunded or disputed. One whose order has left its
  * `while_states` is not held, because the dispatcher cancels it, unless it is uncertain. A sale of billing can still be
  * `paid` during a refund or a dispute, so there the recorded events count too.
  */
-function isReturnedSql(s: string): string {
-  const event = `coalesce((select event_key from ${s}operation_events where operation_id = o.operation_id),
-    (select event_key from ${s}ledger_decisions where decision_id = o.decision_id))`
-  const state = `(select state from ${s}orders where order_id = o.order_id)`
-  const isReturned = `${state} in ('refunded', 'disputed', 'lost') or ${s}is_payment_returned(${event}, o.order_id)`
-  return `case when o.state <> 'uncertain' and ${state} <> all (o.while_states) then false
-    when o.while_states = '{paid,disputed}' then ${isReturned}
-    when o.effect_type = 'hook' and o.effect_reference ~ '^paid(:|$)' then ${isReturned} or ${s}is_payment_returned(${event}, null)
-    when strpos(o.destination, ':') = 0 and (o.order_id is null
+export function isReturnedSql(s: string, o: string = 'o'): string {
+  const event = `coalesce((select event_key from ${s}operation_events where operation_id = ${o}.operation_id),
+    (select event_key from ${s}ledger_decisions where decision_id = ${o}.decision_id))`
+  const state = `(select state from ${s}orders where order_id = ${o}.order_id)`
+  const isReturned = `${state} in ('refunded', 'disputed', 'lost') or ${s}is_payment_returned(${event}, ${o}.order_id)`
+  return `case when ${o}.state <> 'uncertain' and ${state} <> all (${o}.while_states) then false
+    when ${o}.while_states = '{paid,disputed}' then ${isReturned}
+    when ${o}.effect_type = 'hook' and ${o}.effect_reference ~ '^paid(:|$)' then ${isReturned} or ${s}is_payment_returned(${event}, null)
+    when strpos(${o}.destination, ':') = 0 and (${o}.order_id is null
       or exists (select from ${s}ledger_decisions where event_key = ${event} and final and kind = 'handled')) then ${s}is_payment_returned(${event}, null) end is true`
 }
 

@@ -258,3 +258,35 @@ it.each(['outbox', 'afterCommit'])(
     expect([await deliveries(shop), await shop.problems()]).toEqual([3, ['operation_dead']])
   },
 )
+
+it.each([
+  ['is dead', tenAttemptsMs],
+  ['has failed once', 0],
+])('runs afterCommit.refunded behind a withheld afterCommit.paid that %s', async (_, ms) => {
+  const shop = await open('afterCommit')
+  await shop.break()
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  await shop.wait(ms)
+  const { id } = shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(10 * minute, 2 * minute)
+  expect(await shop.served()).toEqual(['refunded'])
+
+  shop.stripe.failRefund(id)
+  await shop.deliver()
+  await shop.wait(2 * hour, hour)
+  expect(await shop.served()).toEqual(['refunded', 'paid', 'refundFailed'])
+})
+
+it('keeps afterCommit.refunded behind a dead afterCommit.paid that is still due', async () => {
+  const shop = await open('afterCommit')
+  const { paymentIntent } = await shop.failSale()
+  await shop.wait(hour, 30 * minute)
+  await shop.repair()
+  shop.stripe.refund({ paymentIntent, amount: 900 })
+  await shop.deliver()
+  await shop.wait(2 * hour, 30 * minute)
+  expect(await shop.served()).toEqual(['paid', 'refunded'])
+})

@@ -8,7 +8,7 @@ import type { DispatchContext } from '../dispatch/dispatch-context.ts'
 import { traitsOf } from '../dispatch/dispatch-context.ts'
 import { planOf, type OperationStanding } from './next-step.ts'
 import { heldMs } from '../dispatch/due.ts'
-import { returnedOperations } from '../slow-retries.ts'
+import { isReturnedSql, returnedOperations } from '../slow-retries.ts'
 
 /** An operation that is due. */
 export interface Candidate {
@@ -21,7 +21,10 @@ export interface Candidate {
   readonly ageMs: number
   /** When it was recorded, in milliseconds since 1970 by the database's clock. */
   readonly recordedMs: number
-  /** An earlier operation of its order is not finished, and this destination takes them in sequence. */
+  /**
+   * An earlier operation of its order is not finished, and this destination takes them in sequence. One that a refund
+   * or dispute withholds does not count, because the call that reports that would wait for ever.
+   */
   readonly blocked: boolean
   /** It has failed or waited for an outage, and has not been released from a stop by a refund since. */
   readonly isLate: boolean
@@ -53,7 +56,8 @@ export async function lockDue(
       ? // not EXISTS, which could be answered by reading everything that is open, once
         `coalesce(o.order_id is not null and (select true from ${s}outbox_operations e
           where e.order_id = o.order_id and e.destination = o.destination and e.sequence < o.sequence
-            and e.state not in ('sent', 'canceled', 'discarded') limit 1), false)`
+            and e.state not in ('sent', 'canceled', 'discarded')
+            and case when e.state = 'dead' then not (${isReturnedSql(s, 'e')}) else true end limit 1), false)`
       : 'false'
   const readAt = performance.now()
   const rows = await tx.query<OperationRow & Omit<Candidate, 'standing' | 'readAt'>>({
