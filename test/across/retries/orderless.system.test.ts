@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { adoptDeadBatches } from '../../../src/engine/worker/upkeep/crashed-batches.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { loadRelease } from '../lives/owner/release.ts'
-import { hour, tenAttemptsMs, useShop } from './shop.ts'
+import { hour, minute, tenAttemptsMs, useShop } from './shop.ts'
 
 const open = useShop()
 let release
@@ -24,19 +24,21 @@ async function crashed(kind) {
 }
 
 async function inOwnWorkflow(failsIn, options = {}) {
+  const { hasHandler = false, takesRefunds = false, failsMs = tenAttemptsMs } = options
   let isBroken = true
   const pass = (step) => {
     if (isBroken && step === failsIn) throw new Error('it is broken')
   }
-  const workflow = release
+  const selling = release
     .defineWorkflow('sale', {
       sources: ['stripe'],
       opens: 'event',
       initial: 'pending',
-      states: { pending: {}, paid: {} },
-      transitions: { pending: ['paid'] },
+      states: { pending: {}, paid: {}, refunded: {} },
+      transitions: { pending: ['paid'], paid: ['refunded'] },
       accepts: () => true,
       effects: {
+        refund: {},
         mail: {
           apply({ db }) {
             pass('effect')
@@ -50,12 +52,29 @@ async function inOwnWorkflow(failsIn, options = {}) {
         pass('order')
         return release.orderId(event.data.object.id)
       },
+      learn: ({ event }) => release.names({ payment_intent: event.data.object.payment_intent }),
       decide: () => release.fulfill({ to: 'paid', effects: [{ type: 'mail' }] }),
     })
-  const shop = await open('handler', { handlers: [], workflows: [workflow], ...options })
+  const workflow = !takesRefunds
+    ? selling
+    : selling.on('refund.created', {
+        order: ({ event }) => release.byName('payment_intent', event.data.object.payment_intent),
+        decide: () => release.fulfill({ to: 'refunded', effects: [{ type: 'refund' }] }),
+      })
+  const handler = release.handle('stripe', 'checkout.session.completed', ({ db }) => {
+    pass('handler')
+    return db.query(`insert into shop.served values ('handler')`)
+  })
+  // Only beside billing may a handler and a workflow share an event. The sales of `fulfill` have no tag.
+  const billing = { products: { other: { ids: { stripe: 'price_other' }, entitlements: ['other'] } } }
+  const shop = await open('fulfill', {
+    orders: undefined,
+    workflows: [workflow],
+    ...(hasHandler && { billing, handlers: [handler] }),
+  })
   const sale = shop.buy()
   await shop.deliver()
-  await shop.wait(tenAttemptsMs)
+  await shop.wait(failsMs)
   return { shop, ...sale, repair: () => void (isBroken = false) }
 }
 
@@ -144,4 +163,37 @@ it("stops a replay of the app's own workflow after a refund, until it is replaye
     await shop.cron()
   }
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})
+
+it.each([
+  ['its effect has failed once', 'effect', { failsMs: 0 }],
+  ['its effect has failed once beside a handler', 'effect', { hasHandler: true, failsMs: 0 }],
+  ['its handler has failed once', 'handler', { hasHandler: true, failsMs: 0 }],
+  ['it is dead beside a handler', 'effect', { hasHandler: true }],
+])("withholds the app's own workflow during a refund if %s", async (_, failsIn, options) => {
+  const { shop, paymentIntent, repair } = await inOwnWorkflow(failsIn, options)
+  const { id } = shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  repair()
+  await shop.wait(10 * minute, 5 * minute)
+  expect([await shop.served(), await shop.problems()]).toEqual([[], ['dead_event']])
+
+  shop.stripe.failRefund(id)
+  await shop.deliver()
+  await shop.wait(4 * hour, 2 * hour)
+  const served = options.hasHandler ? ['paid', 'handler'] : ['paid']
+  expect([await shop.served(), await shop.problems()]).toEqual([served, []])
+})
+
+it('lets a quick retry reach a workflow that records the refund itself', async () => {
+  const options = { takesRefunds: true, failsMs: 0 }
+  const { shop, paymentIntent, repair } = await inOwnWorkflow('effect', options)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  repair()
+  await shop.wait(2 * minute)
+  expect([await shop.column('select state from orders'), await shop.problems()]).toEqual([
+    ['refunded'],
+    [],
+  ])
 })

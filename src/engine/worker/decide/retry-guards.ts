@@ -2,7 +2,7 @@
  * Keeps a retry from doing what has become wrong since its event first failed. A first attempt needs no query here.
  *
  * - A handler stops if its payment is refunded in full or disputed, and its event is dead until that is undone.
- * - So does the app's own workflow, once its event has been dead. Before that, it gets its events as they come.
+ * - So does the app's own workflow. One that handles refunds or disputes itself stops only once its event has been dead.
  * - A handler's slow retry stops if a later event about the same object has succeeded.
  * - `orders` and billing learn of such a refund or dispute, and then only record the money.
  */
@@ -39,15 +39,18 @@ export async function stoppedHandlers(
 ): Promise<Stops> {
   const retries = resolved.filter(({ event }) => mayRepeat(claimedOf(event).row, event))
   const companions = await dueCompanions(s, tx, retries)
-  const own = new Set(retries.filter(isOwnWorkflow).map(({ event }) => event))
   const isSlow = (event: InboxEvent): boolean => claimedOf(event).row.waitsFor === slowRetryMark
+  const isQuick = (event: InboxEvent): boolean => hasFailed(claimedOf(event).row) && !isSlow(event)
+  const own = new Set(
+    retries.flatMap((each) => (isStoppableWorkflow(each, isQuick(each.event)) ? each.event : [])),
+  )
   const events = retries.flatMap(({ kind, event }) =>
     kind === 'plain' || companions.has(event) || own.has(event) ? event : [],
   )
   if (events.length === 0) return new Map()
   const rows = await tx.query<{ stop: Stop | null }>({
     text: `select case when not has_failed and (f.retry_until = ${overruledSql} or f.event_key is null and not is_plain) then null
-        when not has_handler and not is_slow and f.is_returned is not true and (has_failed or f.event_key is null) then null
+        when not has_handler and f.event_key is null then null
         when takes_money and coalesce(${s}is_payment_returned(key, null), f.is_returned) then 'returned'
         when has_handler and is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
       from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[], $5::boolean[], $6::boolean[])
@@ -66,9 +69,7 @@ export async function stoppedHandlers(
     events.flatMap((event, index) => (rows[index]?.stop ? [[event, rows[index].stop]] : [])),
   )
   const stopsWorkflow = (event: InboxEvent): boolean =>
-    own.has(event) &&
-    stops.get(event) === 'returned' &&
-    (isSlow(event) || !hasFailed(claimedOf(event).row))
+    own.has(event) && stops.get(event) === 'returned'
   // Any other workflow must still record such an event.
   const shared = [...stops.keys()].filter((event) => companions.has(event) && !stopsWorkflow(event))
   if (shared.length > 0)
@@ -79,9 +80,16 @@ export async function stoppedHandlers(
   return stops
 }
 
-/** A mirror is left out, because it applies the provider's present state. */
-function isOwnWorkflow(each: Resolved): boolean {
-  return each.kind === 'claim' && !each.candidate.workflow.builtIn && !each.candidate.handler.mirror
+/**
+ * Whether the event is for the app's own workflow, and may be stopped. A mirror may not, because it applies the provider's
+ * present state. Nor may a quick retry of a workflow that takes back what it gives: after a mere lock timeout, its order
+ * would never record the payment, and the refund's event would wait for that.
+ */
+function isStoppableWorkflow(each: Resolved, isQuickRetry: boolean): boolean {
+  if (each.kind !== 'claim') return false
+  const { workflow, handler } = each.candidate
+  const takesBack = workflow.handlers.keys().some((type) => /refund|dispute|adjustment/i.test(type))
+  return !workflow.builtIn && !handler.mirror && !(isQuickRetry && takesBack)
 }
 
 export function deadIfStopped(resolved: Resolved, stops: Stops): Resolved {
