@@ -174,6 +174,28 @@ it.each(['the rest', 'an earlier attempt'])(
   },
 )
 
+it.each(['the refund of the rest fails', 'a dispute is won'])(
+  'reports the partial refund of a withheld sale once %s',
+  async (end) => {
+    const shop = await open('inTransaction')
+    await shop.break()
+    const { paymentIntent } = shop.buy()
+    await shop.deliver()
+    shop.stripe.refund({ paymentIntent, amount: 2450 })
+    const isDispute = end === 'a dispute is won'
+    const { id } = shop.stripe[isDispute ? 'openDispute' : 'refund']({ paymentIntent })
+    await shop.deliver()
+    await shop.repair()
+    await shop.wait(4 * minute, 2 * minute)
+    expect(await shop.served()).toEqual([])
+
+    if (isDispute) shop.stripe.closeDispute(id, 'won')
+    else shop.stripe.failRefund(id)
+    await shop.deliver()
+    expect([await shop.served(), await shop.credits()]).toEqual([['paid', 'refunded'], 250])
+  },
+)
+
 it.each([0, 900])('withholds a sale during a pending refund of all but %i', async (first) => {
   const shop = await open('inTransaction')
   const { paymentIntent } = await shop.failSale()

@@ -128,6 +128,18 @@ export class SaleChanges {
     this.#announce('refunded', id, { id, money: { ...cumulative, amount }, status: 'succeeded' })
   }
 
+  /** A sale that was withheld had no items when its partial refunds were recorded, so no hook has reported them. */
+  announceRefunds(): void {
+    const { refunds, cumulative, currency } = this.#record
+    const amounts = [
+      ...[...refunds].map(([id, { amount, failed }]) => [id, failed ? null : amount] as const),
+      ...[...cumulative].map(([payment, amount]) => [`${payment}:${amount}`, amount] as const),
+    ]
+    for (const [id, amount] of amounts)
+      if (amount !== null)
+        this.#announce('refunded', id, { id, money: { amount, currency }, status: 'succeeded' })
+  }
+
   /** Records the dispute's current status, if it has changed. */
   addDispute({ id, payment, money, status, dueMs }: Dispute): void {
     const { disputes, total, currency } = this.#record
