@@ -1,4 +1,5 @@
 /** P8: every change has a recorded reason, and records are only ever added. */
+import { isSettledSql } from '../../base/core/finding-states.ts'
 import type { AuditCheck } from '../../library/calls/audit-check.ts'
 import { schemaGuards } from '../registry/guards.ts'
 import { checksOf } from './checks-of.ts'
@@ -214,7 +215,8 @@ export const explainedChecks: readonly AuditCheck[] = checksOf('P8', {
         and f.closed_at < now() - $1::bigint * interval '1 millisecond'`,
     values: (limits) => [String(limits.graceMs)],
   },
-  // `billing sync --keep-terms` records one entry for all the problems that it dismisses.
+  // `billing sync --keep-terms` records one entry for all the problems that it dismisses. So does a sale's reminder,
+  // whose problems all get its date.
   dismissal_unexplained: {
     holds: 'every dismissed problem has an audit entry and an end date',
     sql: (
@@ -223,6 +225,8 @@ export const explainedChecks: readonly AuditCheck[] = checksOf('P8', {
       from ${s}findings f
       where f.state = 'dismissed' and not exists (select 1 from ${s}operator_acts p
         where p.target = 'finding:' || f.finding_id and btrim(p.reason) <> '')
+        and (not ${isSettledSql('f')} and to_char(f.dismissed_until at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') in (
+          select details ->> 'until' from ${s}operator_acts where act = 'findings dismiss')) is not true
         and not (f.kind in ('entitlement_missing', 'credit_missing')
           and exists (select from ${s}operator_acts p where p.target = 'billing:catalogue' and p.details ? 'kept_terms'))`,
   },

@@ -29,6 +29,8 @@ it('refuses to settle a sale, and lets a reminder cover its present and later pr
   await shop.pass(day + hour)
   const [row] = await unserved(shop)
   expect([row.remind_at, row.problems.length > 1, await alarms(shop)]).toEqual([until, true, []])
+  const { checks } = JSON.parse((await shop.cli('audit --json', { mayFail: true })).stdout)
+  expect(checks.find(({ check }) => check === 'dismissal_unexplained').holds).toBe(true)
   await fix(shop)
   const reminded = `select from hookledger.findings where kind = 'dead_event' and state <> 'closed'`
   expect([await unserved(shop), await shop.rows(reminded)]).toEqual([[], []])
