@@ -44,6 +44,8 @@ interface BuyerRow {
   /** Granted manually, not by a sale. */
   opening: number
   sales: number
+  /** A retry has found the sale's refund or dispute, and so has not delivered it then. */
+  wasWithheld: boolean
   jobs: string[]
 }
 
@@ -59,6 +61,8 @@ export async function reportBuyers(
         (select coalesce(sum(balance), 0)::int from ${db.schema}credit_balances where subject = b.subject) as balance,
         (select coalesce(sum(amount), 0)::int from ${db.schema}credit_history where subject = b.subject and reason = 'opening balance' and amount > 0) as opening,
         (select count(*)::int from studio.receipts where subject = b.subject) as sales,
+        exists (select from ${db.schema}orders o join ${db.schema}fulfillment_effects e using (order_id)
+          where o.subject = b.subject and (e.effect_type, e.effect_reference) = ('sync', 'returned')) as "wasWithheld",
         array(select key from studio.jobs where subject = b.subject) as jobs
       from unnest($1::text[]) b (subject)`,
     values: [buyers],
@@ -82,14 +86,17 @@ export async function reportBuyers(
   }
 }
 
-function differencesOf({ subject, access, balance, opening, sales, jobs }: BuyerRow): string[] {
+function differencesOf(row: BuyerRow): string[] {
+  const { subject, access, balance, opening, sales, wasWithheld, jobs } = row
   const life = lifeOf(subject)
   const canOwe = life.actions.some((action) => /refund|dispute/.test(action))
+  // A withheld sale gets its receipt only if the refund fails or the dispute is won.
+  const staysReturned = ['refund', 'loseDispute'].includes(life.actions.at(-1) ?? '')
   return [
     ['access', access, life.access],
     ['balance', balance, opening + life.tokens - jobs.length * tokensPerJob],
     ['overdraft', canOwe ? 0 : Math.min(balance, 0), 0],
-    ['receipts', sales, life.sales ?? 1],
+    ['receipts', sales, wasWithheld && staysReturned ? 0 : (life.sales ?? 1)],
     ['jobs', jobs.length, new Set(jobs).size],
   ].flatMap(([what, found, expected]) =>
     found === expected ? [] : `${subject} has ${what} "${found}", expected "${expected}"`,

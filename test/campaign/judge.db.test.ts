@@ -54,6 +54,23 @@ describe('the judge of the campaigns', () => {
   })
 
   it.each([
+    ['a lost dispute has withheld', 7, true, false],
+    ['a refund has withheld', 4, true, false],
+    ['was refunded, but not withheld', 4, false, true],
+    ['was withheld until its dispute was won', 6, true, true],
+  ])('judges the missing receipt of a sale that %s', async (_, life, isWithheld, differs) => {
+    const buyer = `subject like 'buyer:%-${life}'`
+    const found = await named(`
+      with gone as (delete from studio.receipts where ${buyer} returning number)
+        update studio.receipts set number = (table gone) where number = (table studio.receipt_counter) and not ${buyer};
+      update studio.receipt_counter set last = last - 1;
+      insert into fulfillment_effects (order_id, effect_type, effect_reference, decision_id)
+      select order_id, 'sync', 'returned', decision_id from fulfillment_effects join orders using (order_id)
+      where ${buyer} and effect_type = 'sale' and ${isWithheld}`)
+    expect(found.includes('L3_catalogue_differs')).toBe(differs)
+  })
+
+  it.each([
     ['hookledger.order', { command: { action: 'review' } }, false],
     ['hookledger.order', { command: { action: 'accept' } }, true],
     ['hookledger.order', { command: { action: 'review' }, payment: { id: 'pi_nobody' } }, true],
