@@ -95,7 +95,9 @@ begin
           event_type ~ '_(REVERSED|WON)$';
       end if;
     when 'square' then
-      if o #>> '{payment,status}' in ('APPROVED', 'COMPLETED') then
+      -- A refunded payment stays completed. Its update reports that refund, so its handler may have to revoke.
+      if o #>> '{payment,status}' in ('APPROVED', 'COMPLETED') and o #>> '{payment,refund_ids,0}' is null
+        and coalesce(o #>> '{payment,refunded_money,amount}', '0') = '0' then
         return query select 'paid', o #>> '{payment,id}', null, (o #>> '{payment,total_money,amount}')::numeric, false;
       elsif event_type like 'refund.%' then
         return query select 'refund', o #>> '{refund,payment_id}', o #>> '{refund,id}', (o #>> '{refund,amount_money,amount}')::numeric,
@@ -110,7 +112,8 @@ begin
         return query select 'refund', o ->> 'payment_id', o ->> 'id', (o ->> 'amount')::numeric, status = 'failed';
       elsif event_type like 'payment.dispute.%' and (status = 'lost' or coalesce(o ->> 'phase', '') not in ('fraud', 'retrieval')) then
         return query select 'dispute', o ->> 'payment_id', o ->> 'id', null::numeric, status in ('won', 'closed');
-      elsif status in ('authorized', 'captured') then
+      -- The end of a subscription can come with its last payment, and its handler may have to revoke.
+      elsif status in ('authorized', 'captured') and event_type !~ '^subscription\.(completed|cancelled|halted|paused|pending)$' then
         return query select 'paid', o ->> 'id', null, (o ->> 'amount')::numeric, false;
       end if;
     when 'paystack' then

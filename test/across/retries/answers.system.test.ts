@@ -2,7 +2,11 @@
 /** A slow retry never runs what an owner has answered or settled, and 0.12.0 may run beside it. */
 import { beforeAll, describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
-import { answerEvent } from '../../../src/monitoring/manual-deliveries/handler-answers.ts'
+import {
+  answerEvent,
+  eventContext,
+} from '../../../src/monitoring/manual-deliveries/handler-answers.ts'
+import { skipFailingHook } from '../../../src/monitoring/manual-deliveries/skip-hook.ts'
 import { until } from '../../support/until.ts'
 import { loadRelease } from '../lives/owner/release.ts'
 import { hour, minute, tenAttemptsMs, useShop } from './shop.ts'
@@ -255,4 +259,34 @@ it('lets reconciliation serve a withheld sale whose dispute 0.12.0 has recorded 
     await shop.app.runOnce({ budgetMs: 120_000 })
   }
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})
+
+it('keeps a hook that was done by hand from a cron host of 0.12.0', async () => {
+  const shop = await open('inTransaction')
+  const old = shop.instance(releases.last)
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  await shop.break()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.wait(tenAttemptsMs)
+  // The app is rolled back, which repairs its hook.
+  await shop.repair()
+  await shop.pass(2 * minute)
+  await old.runOnce({ budgetMs: 120_000 })
+  const [key] = await shop.column('select event_key from event_failures')
+  // The cron route is called between the answer's commit and its own attempt.
+  const ctx = await eventContext(partsOf(shop.app))
+  await skipFailingHook(ctx, key, { reason: 'done', actor: 'ada' })
+  await old.runOnce({ budgetMs: 120_000 })
+  expect(await shop.served()).toEqual(['paid'])
+
+  await shop.pass(2 * minute)
+  await shop.app.runOnce({ budgetMs: 120_000 })
+  await shop.wait(10 * minute, 5 * minute)
+  expect([await shop.served(), await shop.credits(), await shop.problems()]).toEqual([
+    ['paid'],
+    0,
+    [],
+  ])
 })

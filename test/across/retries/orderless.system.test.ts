@@ -66,7 +66,9 @@ async function inOwnWorkflow(failsIn, options = {}) {
     return db.query(`insert into shop.served values ('handler')`)
   })
   // Only beside billing may a handler and a workflow share an event. The sales of `fulfill` have no tag.
-  const billing = { products: { other: { ids: { stripe: 'price_other' }, entitlements: ['other'] } } }
+  const billing = {
+    products: { other: { ids: { stripe: 'price_other' }, entitlements: ['other'] } },
+  }
   const shop = await open('fulfill', {
     orders: undefined,
     workflows: [workflow],

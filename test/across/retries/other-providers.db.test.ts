@@ -191,9 +191,10 @@ async function stateAfter(provider, paid, later) {
   await deliver(later)
   await bench.rows('update inbox_delayed set due_at = now()')
   await deliver([])
-  const [{ state }] = await bench.rows('select state from webhook_inbox where event_type = $1', [
-    paid[0],
-  ])
+  const [{ state }] = await bench.rows(
+    'select state from webhook_inbox where event_type = $1 order by event_key',
+    [paid[0]],
+  )
   return state
 }
 
@@ -206,3 +207,32 @@ describe.each(Object.entries(cases))('%s', (provider, { paid, served, stopped })
     expect(await stateAfter(provider, paid, later)).toBe('dead')
   })
 })
+
+const refundedAtSquare = square('payment.updated', {
+  payment: {
+    id: 'PAY',
+    status: 'COMPLETED',
+    total_money: { amount: 1000 },
+    refunded_money: { amount: 1000 },
+    refund_ids: ['R'],
+  },
+})
+
+it.each([
+  ['square', refundedAtSquare],
+  ['razorpay', razorpay('subscription.completed')],
+])(
+  'retries a handler that may revoke at %s, although its event has the payment',
+  async (provider, event) => {
+    const refunds = cases[provider].stopped['a refund']
+    expect(await stateAfter(provider, event, refunds)).toBe('processed')
+  },
+)
+
+it.each(Object.keys(cases))(
+  'retries the handler of a refund or dispute at %s',
+  async (provider) => {
+    for (const [first, ...later] of Object.values(cases[provider].stopped))
+      expect(await stateAfter(provider, first, later)).toBe('processed')
+  },
+)
