@@ -48,6 +48,7 @@ export const changedResults: RegExp[] = [
   /^billing sync \.output\[0\]\.changes\[0\]\.(order|subject|change): /,
   // The advice for a rejected payment says where to refund it if no repair can.
   /Plan a repair to refund the payment or to accept it.* became .*Plan a repair to refund/,
+  /(Refund or cancel one of the two|Refund the difference|Find or create the order).* became .*\1/,
   /^GET \/api\/overview \.output\.todo\[\d+\]\.text: "Unknown price /,
   // Unserved sales are the rows of one list, and come first. It also has the sale that names no user.
   /^GET \/api\/orders\/\S+ \.output\.unserved: true became \{/,

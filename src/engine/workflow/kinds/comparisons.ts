@@ -60,7 +60,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
     meaning:
       "A payment's order does not exist, or only its [invoice has the tag](configuration.md#orders).",
     cause: 'The payment matches no order.',
-    advice: 'Find or create the order, or refund the payment.',
+    advice: 'Find or create the order, or refund the payment in the provider’s dashboard.',
     repairs: { plain: 'provider', others: ['accept', 'refund', 'keep'] },
     unserved: 'the payment matches no order',
   },

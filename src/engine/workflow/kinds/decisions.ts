@@ -51,7 +51,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
         ? 'Overpaid: {kept} is kept, and {reason}.'
         : 'Overpaid: {paid} paid, {expected} expected.',
     plainCause: 'The payment is too large.',
-    advice: 'Refund the difference, unless it was intended.',
+    advice: `Refund the difference, unless it was intended. ${refundElsewhere}`,
     repairs: { plain: null, others: ['refund', 'target', 'keep'] },
   },
   currency_differs: {
@@ -201,7 +201,7 @@ function paidTwiceAdvice({ older, refund, amount, cause_code: code }: Evidence):
     return 'Cancel and refund one of the subscriptions, or dismiss this if both are intended.'
   if (code === 'replaced')
     return 'The purchase replaces this subscription, which still renews: cancel it.'
-  if (typeof older !== 'string') return 'Refund or cancel one of the two.'
+  if (typeof older !== 'string') return `Refund or cancel one of the two. ${refundElsewhere}`
   const both = 'If the customer wants both, dismiss this.'
   if (typeof refund !== 'string')
     return `Cancel the older subscription, ${older}, for the end of its period. Use the provider's dashboard, or run hookledger billing cancel SUBJECT --subscription ${older} --apply --key KEY --reason TEXT. If that source is removed, solve source_removed instead. ${both}`
