@@ -4,6 +4,7 @@ import type { Identity } from '../../library/config/console-options.ts'
 import type { ResolvedOrders } from '../../library/config/orders.ts'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database } from '../../base/postgres/executor.ts'
+import { presentSubject } from '../../base/postgres/present-subject.ts'
 import { formatMoney } from '../../base/core/money.ts'
 import { addressesOf } from '../customers/addresses.ts'
 import { ownerSql } from '../ledger/export.ts'
@@ -44,7 +45,9 @@ export async function readPurchases(
   const s = db.schema
   // A sale whose hook fails has no order yet. An order of the app's own workflow is known by that workflow's name.
   const rows = await db.query<Stored>({
-    text: `select id, coalesce(t.workflow, $2) = $2 as is_own, ${ownerSql(s, 't.order_id')} as owner,
+    text: `select id, coalesce(t.workflow, $2) = $2 as is_own,
+        coalesce(${ownerSql(s, 't.order_id')}, (select ${presentSubject(s, 'x.subject')} from ${s}event_failures x
+          where x.order_id = id and x.subject is not null order by x.event_key limit 1)) as owner,
         coalesce(case when t.workflow like 'billing-%-subscription' then ${planSql(s, 't.order_id')}
           when t.workflow like 'billing-%' then ${soldSql(s, 't.order_id')} else nullif(t.workflow, $2) end,
           (select min(product) from ${s}event_failures where order_id = id)) as product,

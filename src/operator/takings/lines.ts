@@ -1,6 +1,7 @@
 /** The lines of takings, as lists and `explain` show them. */
 import { z } from 'zod'
 import type { Database } from '../../base/postgres/executor.ts'
+import { isFinishedSql, isOwnedSql } from '../../engine/inbox/event-failures.ts'
 import {
   lineKinds,
   outcomes,
@@ -86,6 +87,23 @@ export async function listLines(
       (select ${withItems ? boughtSql : 'null'} from ${s}creates_answers x where x.source_id = t.source_id and x.object_id = v.sale and x.sale = v.sale) as bought`,
     joins: `cross join lateral (select * from ${verdict}) v`,
   })
+}
+
+/** A sale that fails has no order yet, but its events name the one that it will have. */
+export async function withFailingOrders(
+  db: Database,
+  lines: readonly TakingsLine[],
+): Promise<readonly TakingsLine[]> {
+  const ids = lines.flatMap(({ id, payment, order_id: order }) => (order === null ? (payment ?? id) : []))
+  if (ids.length === 0) return lines
+  const failing = await db.query<Record<'id' | 'order', string>>({
+    text: `select id, min(regexp_replace(f.order_id, '^announced:', '')) as "order"
+      from ${db.schema}event_failures f, unnest(f.payment_id || f.sale_ids) id
+      where id = any ($1::text[]) and ${isOwnedSql('f')} and not ${isFinishedSql(db.schema, 'f.event_key')} group by id`,
+    values: [ids],
+  })
+  const orders = new Map(failing.map(({ id, order }) => [id, order]))
+  return lines.map((line) => ({ ...line, order_id: line.order_id ?? orders.get(line.payment ?? line.id) ?? null }))
 }
 
 const boughtSql = `(select string_agg(concat(i ->> 'quantity', ' × ', coalesce(i ->> 'name', i ->> 'product', 'an item'), ' (' || (i ->> 'price') || ')'), ', ')

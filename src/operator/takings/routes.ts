@@ -15,7 +15,7 @@ import { defineList } from '../shared/list.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { confirmedSale, confirmSales, findSale } from './confirm.ts'
 import { deliveredRoutes } from './delivered-routes.ts'
-import { lineFilters, listLines, meanings, takingsLine, takingsStory } from './lines.ts'
+import { lineFilters, listLines, withFailingOrders, meanings, takingsLine, takingsStory } from './lines.ts'
 import { skippedRoutes } from './skipped.ts'
 import { unservedList } from '../unserved/list.ts'
 
@@ -33,7 +33,8 @@ export const takingsRoutes: readonly ApiRoute[] = [
     filters: lineFilters,
     item: takingsLine.extend(purchaseView.shape),
     async page(db, request, parts, identity) {
-      const { items, next } = await listLines(db, request, maySeeItems(identity))
+      const { items: lines, next } = await listLines(db, request, maySeeItems(identity))
+      const items = await withFailingOrders(db, lines)
       const ids = items.flatMap((line) => line.order_id ?? [])
       const purchaseOf = await readPurchases(db, parts.config.orders, ids, identity)
       return { items: items.map((line) => ({ ...line, ...purchaseOf(line.order_id) })), next }
