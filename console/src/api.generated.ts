@@ -356,6 +356,7 @@ interface Requests {
       order_id?: string
       overdue?: 'true' | 'false'
       account?: string
+      repeats?: 'true' | 'false'
     }
     body: undefined
   }
@@ -522,6 +523,7 @@ interface Requests {
       order_id?: string
       overdue?: 'true' | 'false'
       account?: string
+      repeats?: 'true' | 'false'
     }
     body: undefined
   }

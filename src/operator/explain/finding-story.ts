@@ -27,7 +27,7 @@ import { unfinishedOf } from '../../monitoring/manual-deliveries/dismissals.ts'
 export const findingDetail = z.strictObject({
   finding: findingView,
   summary: findingSummary,
-  /** The event that it is about. */
+  /** The event that it is about, or that fails to record its payment. */
   event: reference.nullable(),
   repairs: z.array(repairView),
   acts: z.array(actView),
@@ -52,9 +52,12 @@ export async function findingStory(
 ): Promise<View<typeof findingDetail>> {
   const { finding_id: id, first_seen_at: first, closed_at: closed } = finding
   const moments = isSeenByPasses(finding) ? [first, ...(closed === null ? [] : [closed])] : []
+  const live = finding.state === 'closed' ? [] : [finding]
+  const sales = await unservedOf(db, live)
+  const failing = finding.kind === 'paid_there' ? sales[0]?.events[0] : undefined
   const [summary, event, repairs, acts, runs, releases] = await Promise.all([
     summaryOf(db, finding),
-    eventOf(db, finding),
+    eventOf(db, finding.event_key ?? failing ?? null),
     repairsAbout(db, { orderId: null, findingIds: [id] }),
     actsAbout(db, [`finding:${id}`]),
     runsAt(db, moments),
@@ -76,8 +79,6 @@ export async function findingStory(
     runs,
     omitted_decisions: 0,
   })
-  const live = finding.state === 'closed' ? [] : [finding]
-  const unserved = ordersIn(await unservedOf(db, live))
   return {
     finding,
     summary,
@@ -86,7 +87,7 @@ export async function findingStory(
     acts,
     timeline,
     releases,
-    unserved,
+    unserved: ordersIn(sales),
     needs_date: (await unfinishedOf(db, live)).get(id)?.advice ?? null,
     handler_fails: finding.kind === 'dead_event' && (await handlerFails(db, finding.event_key)),
     hook_fails: finding.kind === 'dead_event' && (await sideHookFails(db, finding.event_key)),
@@ -94,7 +95,7 @@ export async function findingStory(
   }
 }
 
-async function eventOf(db: Database, { event_key: key }: FindingView): Promise<Reference | null> {
+async function eventOf(db: Database, key: string | null): Promise<Reference | null> {
   if (key === null) return null
   const [row] = await db.query<{ source: string; event_id: string }>({
     text: `select concat_ws(':', n.provider, n.provider_account, n.environment) as source, e.event_id

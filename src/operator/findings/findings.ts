@@ -7,6 +7,7 @@ import { HookledgerError } from '../../base/core/errors.ts'
 import { finalDismissalKinds } from '../../base/core/labels.ts'
 import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import { problemWords, type Problem } from '../../monitoring/health/causes/problem-words.ts'
+import { failingPaymentSql } from '../../monitoring/health/signals/findings.ts'
 import { lastErrorSql } from '../../monitoring/health/stored-errors.ts'
 import type { Database, Row } from '../../base/postgres/executor.ts'
 import { findingKinds, isAlarmSql, evidenceOf } from '../../monitoring/registry/finding-kinds.ts'
@@ -139,6 +140,7 @@ export function handlerFails(db: Database, key: string | null): Promise<boolean>
 /** The `failure` of the finding `t`. An app's own `evidence` can have any text as its `operation`. */
 export function failureSql(s: string): string {
   return `case when t.kind = 'dead_event' then ${eventFailureSql(s, 't.event_key')}
+    when t.kind = 'paid_there' then ${eventFailureSql(s, failingPaymentSql(s, 't'))}
     when t.kind in ('operation_dead', 'operation_uncertain') and t.evidence ->> 'operation' ~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' then (
       select json_build_object('error', coalesce(o.last_error, ''), 'errorCode', ${codeSql('o.last_error', 'o.error_code')}) from ${s}outbox_operations o
       where o.operation_id = (t.evidence ->> 'operation')::uuid and o.state in ('dead', 'uncertain')) end`

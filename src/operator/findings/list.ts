@@ -15,6 +15,7 @@ import {
 } from './findings.ts'
 import { withPresentTitles } from './present-words.ts'
 import { runColumns, runView } from './reconciliation.ts'
+import { failingPaymentSql } from '../../monitoring/health/signals/findings.ts'
 import { isAlarmSql } from '../../monitoring/registry/finding-kinds.ts'
 
 export const findingList = defineList({
@@ -28,6 +29,8 @@ export const findingList = defineList({
     order_id: textFilter,
     overdue: flagFilter,
     account: textFilter,
+    /** False lists only the first open problem of a sale that fails. Default: true. */
+    repeats: flagFilter,
   },
   item: findingView,
   shown: {
@@ -57,6 +60,7 @@ export interface FindingFilter {
   readonly orderId?: string | undefined
   readonly account?: string | undefined
   readonly overdue?: boolean | undefined
+  readonly repeats?: boolean | undefined
   readonly limit: number
 }
 
@@ -66,6 +70,13 @@ export async function listFindings(
   filter: FindingFilter,
 ): Promise<readonly FindingView[]> {
   return (await readFindings(db, { ...filter, unbounded: true })).items
+}
+
+/** Each failing event of a sale has a problem, and so does the payment that none of them can record. */
+function isRepeatSql(s: string): string {
+  return `(t.state = 'open' and (${failingPaymentSql(s, 't')} is not null or t.kind = 'dead_event' and exists (
+    select from ${s}findings earlier where earlier.order_id = t.order_id and earlier.kind = 'dead_event' and earlier.state = 'open'
+      and (earlier.due_at, earlier.finding_id) < (t.due_at, t.finding_id) offset 0)))`
 }
 
 function readFindings(
@@ -90,6 +101,7 @@ function readFindings(
       't.kind = ?': filter.kind,
       't.owner = ?': filter.owner,
       [`${findingAccountSql(db.schema)} = ?`]: filter.account,
+      [`not ${isRepeatSql(db.schema)}`]: filter.repeats === false || undefined,
     },
     columns: findingColumns,
     computed: findingWords,

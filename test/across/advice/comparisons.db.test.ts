@@ -36,8 +36,19 @@ row('paid_there', 'repair a row whose fulfill had failed, and replay its event',
   cause: (shop) => shop.buy('ada'),
   async follow(problem, shop) {
     await shop.deploy({ serve: undefined })
-    await problem.repair()
-    await shop.cli('replay --failed')
+    await shop.cli(`repair apply ${problem.id} --reason fixed`)
+    await shop.work()
+    await problem.run(/^replay/)
+  },
+  money: { ada: once },
+})
+
+row('paid_there', 'fix fulfill, and replay its events', {
+  app: { kind: 'rows', serve: broken },
+  cause: (shop) => shop.buy('ada'),
+  async follow(problem, shop) {
+    await shop.deploy({ serve: undefined })
+    await problem.run(/^replay/)
   },
   money: { ada: once },
 })

@@ -18,9 +18,10 @@ export function needsPerson({
   class: findingClass,
   severity,
   overdue,
+  isSymptom,
 }: FindingGroup): boolean {
   // Its event is either among the hooks' failures, or is being replayed.
-  if (kind === 'dead_event') return false
+  if (kind === 'dead_event' || isSymptom) return false
   if (overdue > 0 || findingClass === 'contradiction' || severity === 'high') return true
   return severity !== 'low' && recordOf(allKinds, kind)?.resolvesItself !== true
 }

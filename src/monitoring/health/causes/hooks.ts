@@ -64,12 +64,16 @@ export function hookCauses({
   failingEvents: events,
   failingFetches,
   replayable,
+  findings,
   now,
 }: Facts): FoundCause[] {
   const others = total(events.slice(mostErrors), ({ count }) => count)
+  const unrecorded = findings.filter(({ kind }) => kind === 'paid_there')
+  const explainsPayments = unrecorded.length > 0 && unrecorded.every(({ isSymptom }) => isSymptom)
+  const explains = ['dead_events', ...(explainsPayments ? ['findings paid_there'] : [])]
   const ofEvents = events
     .slice(0, mostErrors)
-    .map((each, at) => eventCause(each, replayable, at === mostErrors - 1 ? others : 0))
+    .map((each, at) => ({ ...eventCause(each, replayable, at === mostErrors - 1 ? others : 0), explains }))
   const ofFetches = failingFetches
     .filter((each) => originOf(fetchCodeOf(each)) === 'app' && now - each.since > failingMs)
     .slice(0, mostErrors)
@@ -166,7 +170,6 @@ function eventCause(
     kind: 'event',
     order_id: order,
     link: '/inbox/failures',
-    explains: ['dead_events'],
   })
   // A notification has no ids.
   const action = [

@@ -13,7 +13,7 @@ import { deadEventWords } from './hooks.ts'
 export interface Problem {
   readonly kind: string
   readonly evidence: unknown
-  /** The stored failure of its event or unfinished operation. */
+  /** The stored failure of its event or unfinished operation, or of the event that cannot record its payment. */
   readonly failure?:
     | (StoredError & {
         readonly hook?: string | null
@@ -42,7 +42,7 @@ export type ProblemWords = Pick<Cause, 'title' | 'action'> &
 export function problemWords({ kind, evidence: stored, failure }: Problem): ProblemWords {
   const evidence = evidenceOf({ kind, evidence: stored })
   const isSlow = evidence['retried'] === true
-  if (failure && kind === 'dead_event')
+  if (failure && (kind === 'dead_event' || kind === 'paid_there'))
     return deadEventWords(failure, failure.hook ?? null, failure.order ?? null, isSlow)
   if (failure)
     return operationWords(
@@ -74,7 +74,7 @@ export function presentWords(
   const isOrdinary = group !== undefined && problemWords(group).action === cause?.action
   if (cause === undefined || isOrdinary) return own
   // The cause's title counts the other buyers' events too.
-  const isOwnTitle = group !== undefined || problem.kind === 'dead_event'
+  const isOwnTitle = group !== undefined || problem.kind === 'dead_event' || problem.kind === 'paid_there'
   return { title: isOwnTitle ? own.title : cause.title, action: cause.action }
 }
 

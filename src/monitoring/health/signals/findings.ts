@@ -16,6 +16,8 @@ interface Counted {
 /** Findings of one kind. Held payments are also grouped by their reason, because each has its own remedy. */
 export interface FindingGroup extends Counted {
   readonly money: readonly Amount[]
+  /** They only report the payments of events that fail. */
+  readonly isSymptom: boolean
   /** This and what follows belong to the most urgent finding of the group. */
   readonly id: string
   readonly severity: string
@@ -37,6 +39,18 @@ export interface FindingSignals {
   readonly findings: readonly FindingGroup[]
 }
 
+/**
+ * The key of the failed event that the unrecorded payment of the finding `t` waits for, if that event's own problem is
+ * open. After the event has succeeded, the finding says nothing new until reconciliation has seen it again.
+ */
+export function failingPaymentSql(s: string, t: string): string {
+  return `case when ${t}.kind = 'paid_there' then (select min(dead.event_key) from ${s}findings dead join ${s}event_failures failure using (event_key)
+    where dead.order_id = ${t}.order_id and dead.kind = 'dead_event'
+      and (dead.state in ('open', 'repairing') or dead.state = 'closed' and dead.closed_at > ${t}.last_seen_at)
+      and ${t}.evidence ->> 'payment' = any (failure.payment_id || failure.sale_ids)) end`
+}
+
+const isSymptom = (s: string): string => `${failingPaymentSql(s, 'findings')} is not null`
 const open = (s: string): string =>
   `${s}findings where state in ('open', 'repairing') and ${isAlarmSql('kind')}`
 const isOverdue = 'due_at < now()'
@@ -65,19 +79,19 @@ const namedMoney = (s: string): string => `case
 
 export const findingSignals: SignalSql<FindingSignals> = {
   findingCounts: (s) =>
-    list(`select class, evidence ->> 'destination' as destination, ${counted}, count(*) filter (where is_first or kind <> 'dead_event') as cases,
+    list(`select class, evidence ->> 'destination' as destination, ${counted}, count(*) filter (where (is_first or kind <> 'dead_event') and not is_symptom) as cases,
         count(*) filter (where is_first and ${isOverdue}) as "overdueCases",
         ${ms(`max(due_at) filter (where is_first and ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
-      from (select *, row_number() over (partition by kind, ${caseSql('finding_id')} order by due_at) = 1 as is_first from ${open(s)}) f
+      from (select *, row_number() over (partition by kind, ${caseSql('finding_id')} order by due_at) = 1 as is_first, ${isSymptom(s)} as is_symptom from ${open(s)}) f
       group by 1, 2, kind order by class, kind`),
   findings: (s) =>
-    list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, 
+    list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, "isSymptom",
         case when f.amounts is null then ${paidSql(s, 'f.orders')} else ${moneySql} end as money,
         (select subject from ${s}orders where order_id = f."order") as subject
-      from (select ${counted}, ${mostUrgent('finding_id')} as id, ${mostUrgent('class')} as class, ${mostUrgent('severity')} as severity,
+      from (select ${counted}, ${isSymptom(s)} as "isSymptom", ${mostUrgent('finding_id')} as id, ${mostUrgent('class')} as class, ${mostUrgent('severity')} as severity,
           ${mostUrgent('order_id')} as "order", ${mostUrgent('evidence')} || ${unknownPrices} as evidence,
           string_agg(${namedMoney(s)}, ', ') as amounts,
           array_agg(order_id) filter (where class = 'contradiction') as orders
-        from ${open(s)} group by kind, case when kind = 'payment_held' then ${errorGroupSql(`evidence ->> 'reason'`)} end) f
+        from ${open(s)} group by kind, "isSymptom", case when kind = 'payment_held' then ${errorGroupSql(`evidence ->> 'reason'`)} end) f
       order by since`),
 }
