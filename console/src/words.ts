@@ -86,19 +86,37 @@ export function sentence(name: string): string {
   return text.slice(0, 1).toUpperCase() + text.slice(1)
 }
 
-/** A problem's title without the name of the app's function, which only a developer knows. */
-export function plainTitle(title: string): string {
-  return visibleText(
-    title
-      .replace(/^.* fails(?= for \d+ \w+$|$)/s, 'The app fails')
-      .replace(' to billing-hooks ', ' to the app '),
-  )
-}
+/** What only a developer understands, and what support reads in its place. A command that has no button stays. */
+const plainPhrases: readonly (readonly [technical: RegExp, plain: string])[] = [
+  [/^(“?).* fails(?= for [\d,]+ \w+(?:$|”)|$)/s, '$1The app fails'],
+  [/ The error: .*/s, ''],
+  [/(?<=so the order cannot be updated): .*/s, '.'],
+  [/ to billing-hooks\b/, ' to the app'],
+  [/\bthe row is closed\b/, 'the order is closed in the app'],
+  [/\bmoved, (\S+) → (\S+)$/, 'changed from $1 to $2'],
+  [/^runs your fulfill hook$/, 'has the app deliver the order'],
+  [/^runs your changed hook$/, 'has the app update its order'],
+  [/^the SQL of an effect failed.*/s, 'The app has failed, so nothing was applied.'],
+  [/afterCommit hook/g, 'app’s code'],
+  [/ \(outbox\.attempt\.failed\)/, ''],
+  [/(?<=Deliver now|Already delivered) \((?:accept|delivered)\)/g, ''],
+  [
+    /(?:first run|record that first with) hookledger payments delivered SALE(?: --handler)?/,
+    'record that first',
+  ],
+  [/For the work of a hook .*? --done\./, 'The same holds for any other work done by hand.'],
+  [/ If its event is not about a payment, .*? --done\./, ''],
+  [/run hookledger outbox retry .*? --reason fixed/, 'retry it'],
+  [/run hookledger replay --failed --source \S+(?=\.)/, 'replay them'],
+  [/ For this one alone: .*/, ''],
+  [/then: hookledger outbox resolve .*/, 'and then resolve it'],
+  [/(?:,? (?:as )?with|:) hookledger (?:replay|outbox) .*?(?=[.,] |\.?$)/g, ''],
+]
 
-/** Advice without the command line's names for two buttons. */
-export function adviceText(advice: string): string {
+/** A title, reason or advice for support. Show `Originals` beside it, or link to a page that does. */
+export function plainText(text: string): string {
   return visibleText(
-    advice.replace(/(?<=Deliver now|Already delivered) \((?:accept|delivered)\)/g, ''),
+    plainPhrases.reduce((rest, [technical, plain]) => rest.replace(technical, plain), text),
   )
 }
 

@@ -35,6 +35,7 @@ it('shows a shop with a cron route its causes as text, and leads to the waiting 
   await expect
     .poll(() => go('/').then(() => page.locator('.verdict').textContent()))
     .toMatch(/fulfill fails for 2 sales.+TypeError: <b>no key<\/b>[^]+1 dispute needs a response/)
+  await page.getByText('Details: destinations').click()
   expect(await page.locator('main').innerText()).toMatch(/Cron route\s+Last call/)
   expect(await page.locator('main').innerText()).not.toMatch(/start a worker|heartbeat/i)
   expect(await barriersOf(page)).toEqual([])
@@ -57,7 +58,7 @@ it('shows a shop with a cron route its causes as text, and leads to the waiting 
   await expect
     .poll(() => page.locator('main').innerText())
     .toMatch(
-      /@.+ · 49\.00 USD · [^]+fulfill fails for 1 sale\. TypeError[^]+Fix the error and deploy/,
+      /@.+ · 49\.00 USD · [^]+Fix the error and deploy[^]+TypeError[^]+fulfill fails for 1 sale/,
     )
   await site.rows(`update inbox_delayed set attempts = 0, last_error = 'waits for its row'`)
   await go(`/events/stripe:stripe:test/${id}`)

@@ -16,7 +16,9 @@ it("shows the app's row beside the payment, and why the payment is held", async 
   const row = await page.getByRole('region', { name: 'Row in your table' }).innerText()
   expect(row).toMatch(/closed\s+Total\s+59.00 EUR/)
   expect(await page.locator('main').innerText()).toMatch(/Money kept\s+49.00 EUR/)
-  expect(await page.getByText('The payment is held: the row is closed.').count()).toBe(1)
+  expect(await page.getByText('The payment is held: the order is closed in the app.').count()).toBe(
+    1,
+  )
   expect(await barriersOf(page)).toEqual([])
   const folder = process.env['HOOKLEDGER_SCREENSHOTS']
   if (folder) await page.screenshot({ path: `${folder}/own-order.png`, fullPage: true })
@@ -52,7 +54,7 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   await settled()
   await capture('finding')
   expect(await page.locator('.banner-text').innerText()).toMatch(
-    /^Payment held: the row is closed\..*\s+.*49\.00 EUR · \d{4}-.*\s+What to do: Plan a repair/,
+    /^Payment held: the order is closed in the app\..*\s+.*49\.00 EUR · \d{4}-.*\s+What to do: Plan a repair/,
   )
   expect(await barriersOf(page)).toEqual([])
   await page.getByRole('button', { name: 'Remind me' }).click()

@@ -139,6 +139,7 @@ it('follows a notification, replays what failed, and sees what failed again', as
   await shop.work()
   await shows('2 processed, 1 failed')
   await shows('failed again')
+  await seen.page.getByRole('cell').getByText('Details').click()
   await shows('no price for order 2002')
   broken = []
   await seen.go('/inbox/failures')

@@ -4,14 +4,15 @@ import { parse } from 'csv-parse/sync'
 import { expect, it, onTestFinished } from 'vitest'
 import { hour } from '../across/advice/shop.ts'
 import { useTable } from '../across/advice/table.ts'
-import { openBilling } from '../monitoring/manual-deliveries/apps.ts'
+import { broken, openBilling } from '../monitoring/manual-deliveries/apps.ts'
 import { barriersOf, overhangOf } from '../support/barriers.ts'
 import { openBrowser } from '../support/browser.ts'
 
 const { open } = useTable()
 const billed = ['ada', 'bob', 'cyd', 'dan', 'eve', 'fay']
 const carts = ['1211', '1212', '1213', '1214']
-const jargon = /inTransaction|SQLSTATE|P0001|\bhook\b|dead.event|never opened|hookledger \w+/
+const jargon =
+  /inTransaction|afterCommit|fulfill fails|SQLSTATE|P0001|TypeError|\bhook\b|dead_event|paid_there|never opened|hookledger \w+/
 
 const withOrders = (shop) => ({
   orders: {
@@ -82,10 +83,22 @@ async function openDesk(shop) {
     expect(await main()).not.toMatch(jargon)
   }
 
+  /** Each page has this error, but only under "Details". */
+  async function hides(error, paths) {
+    for (const path of paths) {
+      await go(path)
+      for (const cause of await page.locator('.cause-title').all()) await cause.click()
+      expect(await main(), path).not.toMatch(jargon)
+      for (const summary of await page.locator('summary:visible', { hasText: 'Details' }).all())
+        await summary.click()
+      expect(await main(), path).toContain(error)
+    }
+  }
+
   const sales = (await api.get('/unserved')).items
   return {
     ...seen,
-    ...{ api, dialog, main, banner, pageOf, press, agree, sales },
+    ...{ api, dialog, main, banner, pageOf, press, agree, hides, sales },
     saleOf: (name) => sales.find(({ subject, id }) => subject === name || id === name),
     rowOf: ({ id }) => page.locator('tbody tr', { has: page.locator(`a[href$="${pageOf(id)}"]`) }),
   }
@@ -134,6 +147,12 @@ it('agrees on who is waiting before and after each button', { timeout: 600_000 }
   await go(`/findings/${cyd.finding_id}`)
   expect(await page.locator('h1').innerText()).not.toMatch(jargon)
   expect(await page.getByRole('button', { name: 'Dismiss' }).count()).toBe(0)
+  const paths = ['/', '/inbox', '/inbox/failures', `/findings/${cyd.finding_id}`]
+  await desk.hides('SQLSTATE P0001: out of order', [...paths, `/events/${cyd.event.id}`])
+  await go('/')
+  await page.locator('.cause-purchase', { hasText: /^ada · pack · 10\.00/ }).waitFor()
+  await go('/payments')
+  await page.getByRole('row', { name: /^eve pack 10\.00/ }).waitFor()
 
   // An answer that is taken back while the code still fails leaves the buyer waiting again.
   for (const sale of [cart, cyd]) {
@@ -203,6 +222,74 @@ it('agrees on who is waiting before and after each button', { timeout: 600_000 }
     ...{ ada: { tokens: 505 }, bob: served, cyd: served, eve: served, fay: served },
     stripe: { refunded: 1000 },
   })
+})
+
+it('counts a failing sale once, although reconciliation reports its payment too', async () => {
+  const shop = await open({ kind: 'rows', serve: broken })
+  for (const id of ['1', '2', '3']) await shop.buy(id)
+  await shop.pass(25 * hour)
+  await shop.pass(2 * hour)
+  const { page, go, api, dialog, main, press, agree, hides, saleOf } = await openDesk(shop)
+  const { items } = await api.get('/findings?kind=paid_there')
+  const problemOf = (id) => `/findings/${items.find(({ order_id }) => order_id === id).finding_id}`
+  async function counts(sales) {
+    await go('/findings?state=open')
+    expect(await page.locator('.cause-count').allInnerTexts()).toEqual([String(sales)])
+    expect(await page.locator('.verdict-answer').innerText()).toMatch(RegExp(`^${sales} problem`))
+    expect(await page.locator('tbody tr').count()).toBe(sales)
+    await go('/')
+    expect(await main()).toMatch(RegExp(`Recorded problems\\s+${sales} open`))
+  }
+  await agree(3, saleOf('1'), true)
+  await counts(3)
+  await go('/findings?state=open&repeats=true')
+  expect(await page.locator('tbody tr').count()).toBe((await shop.findings()).length)
+  await hides('fulfill fails for 1 sale', [problemOf('1')])
+
+  // A repair fails as the event does, and changes nothing.
+  await go(problemOf('1'))
+  expect(await main()).toMatch(/What to do: Fix the error.+by hand, record that first/)
+  await page.getByRole('button', { name: 'Plan a repair' }).click()
+  await dialog.getByLabel('Reason').fill('ticket 7')
+  await dialog.getByLabel(/to confirm/).fill('1')
+  await dialog.locator('button[type=submit]').click()
+  await dialog.getByText('The app has failed, so nothing was applied').waitFor()
+  expect(await dialog.innerText()).not.toMatch(jargon)
+  await go(problemOf('1'))
+  await press('Replay')
+  await counts(3)
+  await go(problemOf('1'))
+  await press('Remind me')
+  await counts(2)
+  await agree(3, saleOf('1'), true)
+
+  await shop.serveByHand('2')
+  await go(problemOf('2'))
+  await press('Already delivered')
+  await agree(2, saleOf('2'), false)
+  await counts(1)
+
+  await shop.deploy({ serve: undefined })
+  await shop.cli('replay --failed')
+  await shop.pass(hour)
+  const served = { served: 1 }
+  expect(await shop.money()).toEqual({ 1: served, 2: served, 3: served })
+  expect([await shop.causes(), await shop.findings()]).toEqual([[], []])
+})
+
+it('keeps the error of a failing call under Details', async () => {
+  const shop = await openBilling(open, {}, { afterCommit: { paid: broken } })
+  await shop.buy('ada', 'pack')
+  for (let calls = 0; calls < 11; calls++) await shop.pass(hour)
+  const { go, api, main, pageOf, hides } = await openDesk(shop)
+  const [call] = (await api.get('/operations?state=unfinished')).items
+  const [problem] = await shop.findings()
+  await hides('TypeError', ['/', `/operations/${call.operation_id}`])
+  await hides('afterCommit', [`/findings/${problem.id}`])
+  for (const path of ['/outbox', '/findings', '/subjects/ada', pageOf(call.order_id)]) {
+    await go(path)
+    expect(await main(), path).not.toMatch(jargon)
+  }
 })
 
 it('keeps a held sale waiting while it is put off, and filters by cause', async () => {

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { operationWords } from '../../src/monitoring/health/causes/destinations.ts'
+import { deadEventWords } from '../../src/monitoring/health/causes/hooks.ts'
 import { diffLines } from '../../console/src/diff.ts'
 import {
   amountText,
@@ -10,7 +12,7 @@ import {
 import { agoText, durationText } from '../../console/src/moments.ts'
 import { isPassing, Problem, problemOf, unreachable } from '../../console/src/problem.ts'
 import { lineOf, visibleText } from '../../console/src/visible-text.ts'
-import { sentence, toneOf } from '../../console/src/words.ts'
+import { plainText, sentence, toneOf } from '../../console/src/words.ts'
 
 const plain = (text: string): string => text.replaceAll('\u202f', ' ')
 
@@ -152,6 +154,34 @@ describe('toneOf', () => {
       'good',
       'calm',
     ])
+  })
+})
+
+describe('plainText', () => {
+  const error = { error: 'TypeError: a bad deploy', errorCode: null }
+
+  it.each(['the effect fulfillment of app-orders', 'the handler of invoice.paid', null])(
+    'keeps the warning about work done by hand, without the hook %s or a command',
+    (hook) => {
+      const { title, action } = deadEventWords(error, hook, '1211', false)
+      expect(plainText(title)).toMatch(/^The app fails for 1 (?:sale|order)$/)
+      expect(plainText(action)).toMatch(/replay the event\..+ by hand, record that first\./)
+      expect(plainText(action)).not.toMatch(/hook/)
+    },
+  )
+
+  it.each([
+    [true, 'Fix the app’s code and deploy. Then retry it.'],
+    [false, 'Then check there whether it arrived, and record that.'],
+  ])('keeps the steps for a call that fails', (isDead, steps) => {
+    const { title, action } = operationWords('billing-hooks', error, isDead)
+    expect(plainText(action)).toContain(steps)
+    expect(plainText(title) + plainText(action)).not.toMatch(/hook|outbox/)
+  })
+
+  it('leaves a command that has no button', () => {
+    const advice = 'Enable it at the provider, and run hookledger reconcile.'
+    expect(plainText(advice)).toBe(advice)
   })
 })
 

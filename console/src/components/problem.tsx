@@ -1,6 +1,8 @@
 /** Failures, told where they happened: what failed, its code, what to do next. */
 import type { ReactNode } from 'react'
 import { Problem } from '../problem.ts'
+import { visibleText } from '../visible-text.ts'
+import { plainText } from '../words.ts'
 import { Icon } from './icons.tsx'
 
 /** A banner for a failed reading or act. `again` offers to try once more. */
@@ -13,6 +15,7 @@ export function ProblemBanner({
 }): ReactNode {
   if (problem === null || problem === undefined) return null
   const code = problem instanceof Problem ? problem.code : 'HKL_CONSOLE_FAULT'
+  const message = plainText(problem.message)
   const slow = code === 'HKL_API_TOO_SLOW'
   const isWarning = slow || (problem instanceof Problem && problem.status === 202)
   return (
@@ -20,11 +23,12 @@ export function ProblemBanner({
       <Icon name={isWarning ? 'clock' : 'alert'} />
       <div className="banner-text">
         <strong>{slow ? 'This took too long and was stopped. ' : headOf(problem)}</strong>
-        {problem.message}
+        {message}
         {code !== '' && (
           <details className="more">
             <summary>Details</summary>
             <code className="muted">{code}</code>
+            {message !== visibleText(problem.message) && <p>{visibleText(problem.message)}</p>}
           </details>
         )}
       </div>

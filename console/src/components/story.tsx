@@ -4,7 +4,7 @@ import { Link } from 'wouter'
 import { briefStep, mainSteps } from '../../../src/base/core/outline.ts'
 import { linkOf } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
-import { wordsOf, type Tone } from '../words.ts'
+import { plainText, wordsOf, type Tone } from '../words.ts'
 import { Money } from './money.tsx'
 import { Section } from './page.tsx'
 import { Timeline, type TimelineItem } from './timeline.tsx'
@@ -73,14 +73,23 @@ export function Story({
       <Timeline
         label={label}
         items={shown.map((entry, index) => {
-          const more = isFull ? evidenceOf?.(entry) : undefined
           const links = entry.links.filter(({ kind, id }) => kind !== own.kind || id !== own.id)
           const item = itemOf(entry, links, index)
+          if (!isFull) return plainItem(item, entry)
+          const more = evidenceOf?.(entry)
           return more === undefined ? item : { ...item, more, moreLabel: 'Evidence' }
         })}
       />
     </Section>
   )
+}
+
+/** A step has a tone of its own if it has failed or waits. Its reason is then a developer's, and opens on demand. */
+function plainItem(item: TimelineItem, { text, tone, details }: StoryEntry): TimelineItem {
+  const plain = { ...item, title: plainText(text) }
+  return tone === undefined || details.length === 0
+    ? plain
+    : { ...plain, details: [], more: visibleText(details.join(' ')), moreLabel: 'Details' }
 }
 
 /** The first thing that a line is about is where its text leads. */

@@ -1,6 +1,7 @@
 /** What people did and looked at: who, what, to what, why, when. Nothing here can be changed or taken away. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { commandOf } from '../../../src/base/core/labels.ts'
 import type { ItemOf } from '../api.ts'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
@@ -33,7 +34,7 @@ const answerNames = new Map([
 const columns: readonly Column<Act>[] = [
   { head: 'Time', cell: (act) => <Moment at={act.acted_at} show="clock" /> },
   { head: 'User', cell: (act) => visibleText(act.actor) },
-  { head: 'Action', cell: (act) => answerNames.get(act.act) ?? wordsOf(act.act) },
+  { head: 'Action', cell: (act) => answerNames.get(act.act) ?? wordsOf(commandOf(act.act)) },
   { head: 'Target', cell: (act) => <Target of={act} /> },
   {
     head: 'Reason',

@@ -10,6 +10,7 @@ import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
 import { JsonView } from '../components/json-view.tsx'
 import { ListView } from '../components/list-view.tsx'
+import { ErrorDetails } from '../components/for-developer.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Facts, Loading, Page, Section } from '../components/page.tsx'
 import { ProblemBanner } from '../components/problem.tsx'
@@ -20,7 +21,7 @@ import type { PageProps } from './types.ts'
 import { useMay, useSession } from '../session.tsx'
 import { useAct, useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { sentence, wordsOf } from '../words.ts'
+import { sentence, plainText, wordsOf } from '../words.ts'
 
 type Bulk = Answer<'GET /bulk/{bulk_id}'>
 type Item = ItemOf<'GET /bulk/{bulk_id}/items'>
@@ -46,10 +47,10 @@ const columns: readonly Column<Item>[] = [
       (code ?? message ?? error) === null ? (
         <span className="none">—</span>
       ) : (
-        <span className="wraps">
-          {code !== null && <code>{code} </code>}
-          {visibleText(message ?? error ?? '')}
-        </span>
+        <>
+          <span className="wraps">{plainText(message ?? '')}</span>
+          <ErrorDetails of={code === null ? error : `${code} ${message ?? error ?? ''}`} />
+        </>
       ),
   },
   { head: 'Time', align: 'end', cell: (item) => <Moment at={item.answered_at} /> },
@@ -57,7 +58,7 @@ const columns: readonly Column<Item>[] = [
 
 function Reference({ of: { reference, title, problem } }: { of: Item }): ReactNode {
   const to = reference === null ? null : linkOf(reference.kind, reference.id)
-  const text = <span className="wraps">{visibleText(problem ?? title)}</span>
+  const text = <span className="wraps">{plainText(problem ?? title)}</span>
   return to === null ? text : <Link to={to}>{text}</Link>
 }
 

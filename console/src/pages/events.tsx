@@ -6,6 +6,7 @@ import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
 import { useFilterValues, type Filter } from '../components/filters.tsx'
+import { ErrorDetails } from '../components/for-developer.tsx'
 import { ListView } from '../components/list-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
@@ -15,7 +16,6 @@ import { linkTo } from '../links.ts'
 import { useUrlQuery } from '../location.ts'
 import { useGet } from '../use-api.ts'
 import { toneOf, wordsOf } from '../words.ts'
-import { visibleText } from '../visible-text.ts'
 
 type Event = ItemOf<'GET /events'>
 
@@ -52,7 +52,7 @@ const columns: readonly Column<Event>[] = [
   {
     head: 'Error',
     wide: true,
-    cell: (event) => visibleText(event.last_error?.replace(/^PermanentError: /, '') ?? ''),
+    cell: (event) => <ErrorDetails of={event.last_error} />,
   },
   {
     head: 'Order',

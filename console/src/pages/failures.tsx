@@ -6,6 +6,7 @@ import { Acts } from '../components/acts.tsx'
 import { ConfirmDialog } from '../components/confirm-dialog.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { FilterBar, useFilterValues, type Filter } from '../components/filters.tsx'
+import { ErrorDetails } from '../components/for-developer.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Count } from '../components/money.tsx'
 import { Page } from '../components/page.tsx'
@@ -26,7 +27,7 @@ const columns: readonly Column<Group>[] = [
   {
     head: 'Error',
     wide: true,
-    cell: (group) => <span className="wraps">{visibleText(group.example)}</span>,
+    cell: (group) => <ErrorDetails of={group.example} />,
   },
   {
     head: 'Event types',

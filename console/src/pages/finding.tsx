@@ -8,6 +8,7 @@ import type { Answer } from '../api.ts'
 import type { Act } from '../components/acts.tsx'
 import { Banner } from '../components/banner.tsx'
 import { Id } from '../components/copy-button.tsx'
+import { Originals } from '../components/for-developer.tsx'
 import { Icon } from '../components/icons.tsx'
 import { JsonView } from '../components/json-view.tsx'
 import { Moment } from '../components/moment.tsx'
@@ -20,7 +21,7 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { adviceText, plainTitle, sentence } from '../words.ts'
+import { plainText, sentence } from '../words.ts'
 import { ReplayDialog } from './event/acts.tsx'
 import { FindingActs } from './finding/acts.tsx'
 import { actedEvent, handlerAnswer, hookAnswer, saleAnswers } from './payments/answer.tsx'
@@ -36,7 +37,7 @@ export function FindingPage({ params }: PageProps): ReactNode {
   const finding = read.data?.finding
   return (
     <Page
-      title={finding === undefined ? 'Problem' : plainTitle(finding.title)}
+      title={finding === undefined ? 'Problem' : plainText(finding.title)}
       kind="Problem"
       facts={
         finding !== undefined && <StateBadge state={isOpenNote(finding) ? 'note' : finding.state} />
@@ -70,7 +71,7 @@ function answersOf({
   const acts = handlerFails && acted ? [handlerAnswer(acted)] : saleAnswers(unserved)
   if (hookFails && acted) acts.push(hookAnswer(acted))
   if (unserved[0] !== undefined) acts.push(refundedAct(finding.finding_id, unserved[0]))
-  if (acted && finding.kind === 'dead_event' && finding.state !== 'closed')
+  if (acted && ['dead_event', 'paid_there'].includes(finding.kind) && finding.state !== 'closed')
     acts.push({
       name: 'Replay',
       open: (close) => <ReplayDialog event={acted} order={finding.order_id} close={close} />,
@@ -86,6 +87,7 @@ function FindingBody({ record }: { record: Record }): ReactNode {
   const { finding, event, timeline } = record
   const { order_id: order, record: compared } = finding
   const subject = evidenceText(finding, 'subject')
+  const operation = evidenceText(finding, 'operation')
   return (
     <>
       <Due {...record} />
@@ -110,10 +112,12 @@ function FindingBody({ record }: { record: Record }): ReactNode {
                 ),
               ],
               [
-                'Summary',
-                plainTitle(finding.title) === finding.title
-                  ? undefined
-                  : visibleText(finding.title),
+                'Message or request',
+                operation && (
+                  <Link key="operation" to={linkTo('operation', { operation_id: operation })}>
+                    Show its attempts and buttons
+                  </Link>
+                ),
               ],
               ['Owner', visibleText(finding.owner)],
               ['Severity', <StateBadge key="severity" quiet state={finding.severity} />],
@@ -124,7 +128,7 @@ function FindingBody({ record }: { record: Record }): ReactNode {
                 'Event',
                 event === null ? undefined : (
                   <Link key="event" to={linkOf(event.kind, event.id) ?? ''}>
-                    {visibleText(finding.event_type ?? event.id)}
+                    {visibleText(finding.event_type ?? 'The failing event')}
                   </Link>
                 ),
               ],
@@ -144,7 +148,7 @@ function FindingBody({ record }: { record: Record }): ReactNode {
             ]}
           />
         </Section>
-        <Evidence of={finding.evidence} />
+        <Evidence of={finding} />
       </div>
       <Story
         label="Timeline of this problem"
@@ -155,8 +159,12 @@ function FindingBody({ record }: { record: Record }): ReactNode {
   )
 }
 
-function Evidence({ of: evidence }: { of: unknown }): ReactNode {
-  const main = mainEvidence(evidence)
+/** The evidence of a failure is its error, which only a developer can read. */
+function Evidence({ of: finding }: { of: Record['finding'] }): ReactNode {
+  const { kind, evidence } = finding
+  const isFailure =
+    kind === 'dead_event' || ['error', 'operation'].some((key) => evidenceText(finding, key))
+  const main = isFailure ? {} : mainEvidence(evidence)
   const shown = Object.keys(main).length
   const isWhole = shown === Object.keys(evidence ?? {}).length
   return (
@@ -184,7 +192,7 @@ function Due({ finding, summary }: Record): ReactNode {
   const happened = (
     <>
       <p>
-        <strong>{visibleText(summary.happened)}</strong>
+        <strong>{plainText(summary.happened)}</strong>
       </p>
       {order === null ? concerns : <PaymentLine order={order} otherwise={concerns} />}
     </>
@@ -235,9 +243,10 @@ function Due({ finding, summary }: Record): ReactNode {
       <Icon name={overdue ? 'alert' : 'clock'} />
       <div className="banner-text">
         {happened}
-        {state !== 'repairing' && <p>What to do: {adviceText(summary.action)}</p>}
+        {state !== 'repairing' && <p>What to do: {plainText(summary.action)}</p>}
         {state === 'repairing' ? 'Repaired, awaiting verification.' : 'Needs attention.'}{' '}
         {overdue ? 'It was due' : 'It is due'} <Moment at={due} show="both" />.
+        <Originals of={[finding.title, summary.happened, summary.action]} />
       </div>
     </div>
   )

@@ -13,9 +13,10 @@ import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
 import { StateBadge, Tag } from '../components/state-badge.tsx'
 import { linkTo } from '../links.ts'
+import { useUrlQuery } from '../location.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { plainTitle } from '../words.ts'
+import { plainText } from '../words.ts'
 import { Verdict } from './overview/verdict.tsx'
 import { Reminder } from './unserved/remind.tsx'
 
@@ -34,13 +35,14 @@ const filters: readonly Filter[] = [
   { kind: 'text', name: 'order_id', label: 'Order' },
   { kind: 'text', name: 'account', label: 'Account' },
   { kind: 'flag', name: 'overdue', label: 'Overdue' },
+  { kind: 'flag', name: 'repeats', label: 'Every problem of a failing sale' },
 ]
 
 const columns: readonly Column<Finding>[] = [
   {
     head: 'Problem',
     wide: true,
-    cell: (finding) => <span className="wraps">{plainTitle(finding.title)}</span>,
+    cell: (finding) => <span className="wraps">{plainText(finding.title)}</span>,
   },
 
   {
@@ -101,10 +103,13 @@ function Causes(): ReactNode {
 
 /** The page. */
 export function FindingsPage(): ReactNode {
+  const { values } = useUrlQuery()
+  // These filters can ask for a sale's later problem by name.
+  const repeats = ['kind', 'class', 'owner', 'order_id'].some((name) => values[name])
   return (
     <Page
       title="Problems"
-      lead="The summary counts a failing sale once. The table has a row for each of its events and checks."
+      lead="What needs attention, and what has been solved. A failing sale counts once."
     >
       <Causes />
       <ListView
@@ -112,6 +117,7 @@ export function FindingsPage(): ReactNode {
         label="Problems"
         columns={columns}
         filters={filters}
+        query={{ repeats }}
         exported="findings"
         keyOf={(finding) => finding.finding_id}
         linkOf={(finding) => linkTo('finding', { finding_id: finding.finding_id })}

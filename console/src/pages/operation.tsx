@@ -4,6 +4,7 @@ import { Link } from 'wouter'
 import type { Answer } from '../api.ts'
 import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
+import { ErrorDetails, Originals } from '../components/for-developer.tsx'
 import { Icon } from '../components/icons.tsx'
 import { JsonView } from '../components/json-view.tsx'
 import { Moment } from '../components/moment.tsx'
@@ -20,7 +21,7 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { wordsOf } from '../words.ts'
+import { plainText, wordsOf } from '../words.ts'
 import { OperationActs } from './operation/acts.tsx'
 
 type Record = Answer<'GET /operations/{operation_id}'>
@@ -111,14 +112,13 @@ function Next({ operation }: { operation: Operation }): ReactNode {
       <Icon name={next.asks ? 'alert' : operation.state === 'sent' ? 'check' : 'clock'} />
       <div className="banner-text">
         <strong>{next.asks ? 'Needs attention: ' : ''}</strong>
-        {operation.finished_at === null ? visibleText(next.text) : 'Finished.'}
+        {operation.finished_at === null ? plainText(next.text) : 'Finished.'}
         {next.at !== null && (
           <>
             {' '}
             (<Moment at={next.at} />)
           </>
         )}
-        {error !== null && <span className="muted"> Last error: {visibleText(error)}</span>}
         {blocking !== null && (
           <>
             {' '}
@@ -129,6 +129,7 @@ function Next({ operation }: { operation: Operation }): ReactNode {
             , which is {blocking.state}.
           </>
         )}
+        <Originals of={[next.text]} error={error && `Last error: ${error}`} />
       </div>
     </div>
   )
@@ -215,12 +216,7 @@ const attemptColumns: readonly Column<Attempt>[] = [
   {
     head: 'Error',
     wide: true,
-    cell: ({ error }) =>
-      error === null ? (
-        <span className="none">—</span>
-      ) : (
-        <span className="wraps">{visibleText(error)}</span>
-      ),
+    cell: ({ error }) => <ErrorDetails of={error} />,
   },
   { head: 'Key', align: 'end', spare: true, cell: (each) => each.key_generation },
   { head: 'Actor', spare: true, cell: ({ dispatcher }) => visibleText(dispatcher) },

@@ -66,7 +66,7 @@ export function OrderPage({ params }: PageProps): ReactNode {
 function kindOf({ order, app_order: own }: OrderRecord): string {
   if (own || order === null || /^billing-.+-sale$/.test(order.workflow)) return 'Payment'
   if (/^billing-.+-subscription$/.test(order.workflow)) return 'Subscription'
-  return order.workflow === 'grant' ? 'Grant' : `Order of workflow ${visibleText(order.workflow)}`
+  return order.workflow === 'grant' ? 'Grant' : `Order (${visibleText(order.workflow)})`
 }
 
 function soldOf({ summary, unserved, app_order: own }: OrderRecord): string {

@@ -6,6 +6,7 @@ import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
 import type { Filter } from '../components/filters.tsx'
+import { ErrorDetails } from '../components/for-developer.tsx'
 import { ListView } from '../components/list-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
@@ -72,7 +73,11 @@ function Next({ of }: { of: Operation }): ReactNode {
     )
   if (of.state === 'uncertain') return <>outcome unknown</>
   if (of.state === 'dead')
-    return <span className="wraps">{visibleText(of.last_error ?? 'needs attention')}</span>
+    return (
+      <>
+        needs attention <ErrorDetails of={of.last_error} />
+      </>
+    )
   return <span className="none">—</span>
 }
 

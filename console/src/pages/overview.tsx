@@ -36,7 +36,11 @@ export function OverviewPage(): ReactNode {
             <h2 className="overview-part">Queues</h2>
             <Stages stages={stagesOf(data)} />
             <OverTime />
-            <Standing overview={data} />
+            {/* Until something has run, this part says how to start it. */}
+            <details className="customer-details" open={data.host.seen_at === null}>
+              <summary>Details: destinations, processes and checkpoints</summary>
+              <Standing overview={data} />
+            </details>
           </>
         )}
       </Read>

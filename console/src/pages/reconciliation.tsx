@@ -4,6 +4,7 @@ import type { ItemOf } from '../api.ts'
 import { DataTable, type Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
 import type { Filter } from '../components/filters.tsx'
+import { ErrorDetails } from '../components/for-developer.tsx'
 import { ListView } from '../components/list-view.tsx'
 import { Duration, Moment } from '../components/moment.tsx'
 import { Loading, Page, Section } from '../components/page.tsx'
@@ -52,12 +53,7 @@ const runColumns: readonly Column<Run>[] = [
   {
     head: 'Error',
     wide: true,
-    cell: (run) =>
-      run.error === null ? (
-        <span className="none">—</span>
-      ) : (
-        <span className="wraps">{visibleText(run.error)}</span>
-      ),
+    cell: (run) => <ErrorDetails of={run.error} />,
   },
 ]
 

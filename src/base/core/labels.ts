@@ -24,6 +24,11 @@ export function inPresentWords(stored: string): string {
   return stored.replace(/\bits finding\b/g, 'its problem')
 }
 
+/** The audit log stores two commands under their earlier names. */
+export function commandOf(act: string): string {
+  return act.replace(/^findings /, 'problems ').replace(/^takings /, 'payments ')
+}
+
 /** A dismissal answers these kinds of problem, so they close instead of reopening at its end. */
 export const finalDismissalKinds: readonly string[] = [
   'handler_removed',

@@ -3,7 +3,7 @@
  * was found, what a person did. Pure: the same record gives the same story.
  */
 import { wordsOf } from '../../base/core/labels.ts'
-import { inPresentWords } from '../../base/core/labels.ts'
+import { commandOf, inPresentWords } from '../../base/core/labels.ts'
 import { formatMoney } from '../../base/core/money.ts'
 import { isSettled } from '../../base/core/finding-states.ts'
 import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
@@ -220,7 +220,7 @@ function isToldAsRepair({ repairs }: OrderRecord, { target, acted_at: at }: ActV
 
 function acted(record: OrderRecord, act: OrderRecord['acts'][number]): TimelineEntry {
   const problem = record.findings.find(({ finding_id: id }) => act.target === `finding:${id}`)
-  const command = act.act.replace(/^findings /, 'problems ').replace(/^takings /, 'payments ')
+  const command = commandOf(act.act)
   const about = problem === undefined ? act.target : `“${problem.title}”`
   return {
     at: act.acted_at,

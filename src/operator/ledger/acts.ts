@@ -67,7 +67,7 @@ async function listActs(
       at(2),
       repairedAt,
       filter.actor ?? null,
-      filter.act ?? null,
+      filter.act?.replace(/^problems /, 'findings ').replace(/^payments /, 'takings ') ?? null,
       targets,
       filter.from ?? null,
       filter.to ?? null,

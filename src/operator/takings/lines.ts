@@ -94,7 +94,9 @@ export async function withFailingOrders(
   db: Database,
   lines: readonly TakingsLine[],
 ): Promise<readonly TakingsLine[]> {
-  const ids = lines.flatMap(({ id, payment, order_id: order }) => (order === null ? (payment ?? id) : []))
+  const ids = lines.flatMap(({ id, payment, order_id: order }) =>
+    order === null ? (payment ?? id) : [],
+  )
   if (ids.length === 0) return lines
   const failing = await db.query<Record<'id' | 'order', string>>({
     text: `select id, min(regexp_replace(f.order_id, '^announced:', '')) as "order"
@@ -103,7 +105,10 @@ export async function withFailingOrders(
     values: [ids],
   })
   const orders = new Map(failing.map(({ id, order }) => [id, order]))
-  return lines.map((line) => ({ ...line, order_id: line.order_id ?? orders.get(line.payment ?? line.id) ?? null }))
+  return lines.map((line) => ({
+    ...line,
+    order_id: line.order_id ?? orders.get(line.payment ?? line.id) ?? null,
+  }))
 }
 
 const boughtSql = `(select string_agg(concat(i ->> 'quantity', ' × ', coalesce(i ->> 'name', i ->> 'product', 'an item'), ' (' || (i ->> 'price') || ')'), ', ')

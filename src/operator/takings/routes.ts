@@ -15,7 +15,14 @@ import { defineList } from '../shared/list.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { confirmedSale, confirmSales, findSale } from './confirm.ts'
 import { deliveredRoutes } from './delivered-routes.ts'
-import { lineFilters, listLines, withFailingOrders, meanings, takingsLine, takingsStory } from './lines.ts'
+import {
+  lineFilters,
+  listLines,
+  withFailingOrders,
+  meanings,
+  takingsLine,
+  takingsStory,
+} from './lines.ts'
 import { skippedRoutes } from './skipped.ts'
 import { unservedList } from '../unserved/list.ts'
 

@@ -42,7 +42,7 @@ const operations: readonly Field[] = [
 const findings: readonly Field[] = [
   { name: 'states', label: 'State', of: ['open', 'repairing', 'dismissed'] },
   { name: 'kind', label: 'Kind', hint: 'event_missing' },
-  { name: 'class', label: 'Class', hint: 'lag or contradiction' },
+  { name: 'class', label: 'Type', hint: 'lag or contradiction' },
   { name: 'owner', label: 'Owner' },
   { name: 'order_id', label: 'Order' },
   { name: 'overdue', label: 'Overdue only', type: 'checkbox' },

@@ -7,6 +7,7 @@ import { Rows } from '../../components/rows.tsx'
 import { OperationState } from '../../components/operation-state.tsx'
 import { linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
+import { plainText } from '../../words.ts'
 import type { EventRecord } from '../types.ts'
 
 type Effect = EventRecord['effects'][number]
@@ -54,7 +55,7 @@ const operationColumns: readonly Column<Operation>[] = [
   {
     head: 'Next',
     wide: true,
-    cell: ({ next }) => <span className="wraps">{visibleText(next.text)}</span>,
+    cell: ({ next }) => <span className="wraps">{plainText(next.text)}</span>,
   },
   { head: 'Attempts', align: 'end', cell: ({ attempts }) => attempts },
   { head: 'Added', align: 'end', cell: ({ created_at: at }) => <Moment at={at} /> },

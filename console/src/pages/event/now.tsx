@@ -2,11 +2,12 @@
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { isSettled } from '../../../../src/base/core/finding-states.ts'
+import { Originals } from '../../components/for-developer.tsx'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { linkOf } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
-import { plainTitle, wordsOf } from '../../words.ts'
+import { plainText, wordsOf } from '../../words.ts'
 import type { EventRecord } from '../types.ts'
 
 /** One banner: the state in a sentence. */
@@ -51,18 +52,19 @@ function told(record: EventRecord): Told {
         icon: 'alert',
         text: (
           <>
-            <Failure title={problem?.title ?? 'Processing failed'} error={event.last_error} />
+            <strong>{plainText(problem?.title ?? 'Processing failed')}.</strong>
             {isSettled(problem?.dismissed_until ?? null) ? (
               <p>
                 Its problem is settled, so its work may have been done by hand. Nothing retries it.
               </p>
             ) : (
               <p>
-                {visibleText(problem?.advice ?? '')}
+                {plainText(problem?.advice ?? '')}
                 {head.rearmed_by === 'redelivery' &&
                   ' Unless it is settled, it is retried if the provider resends it.'}
               </p>
             )}
+            <Originals of={[problem?.title, problem?.advice]} error={event.last_error} />
           </>
         ),
       }
@@ -102,18 +104,6 @@ function told(record: EventRecord): Told {
   }
 }
 
-function Failure({ title, error }: { title: string; error: string | null }): ReactNode {
-  return (
-    <>
-      <strong>{plainTitle(title)}.</strong>
-      <details className="more">
-        <summary>Details for a developer</summary>
-        {visibleText(`${title}. ${error ?? 'No reason was kept.'}`)}
-      </details>
-    </>
-  )
-}
-
 function Retrying({
   title,
   advice,
@@ -125,13 +115,14 @@ function Retrying({
 }): ReactNode {
   return (
     <>
-      <Failure title={title} error={event.last_error} />
-      <p>{visibleText(advice)}</p>
+      <strong>{plainText(title)}.</strong>
+      <p>{plainText(advice)}</p>
       {event.next_attempt_at !== null && (
         <p>
           Next attempt <Moment at={event.next_attempt_at} />.
         </p>
       )}
+      <Originals of={[title, advice]} error={event.last_error} />
     </>
   )
 }
@@ -167,13 +158,14 @@ function Pending({ record: { event, head } }: { record: EventRecord }): ReactNod
   return (
     <>
       <strong>Waiting for a worker.</strong>
-      {event.last_error !== null && ` The last attempt failed: ${visibleText(event.last_error)}`}
+      {event.last_error !== null && ' The last attempt failed.'}
       {event.next_attempt_at !== null && (
         <>
           {' '}
           Next attempt <Moment at={event.next_attempt_at} />.
         </>
       )}
+      <Originals of={[]} error={event.last_error} />
     </>
   )
 }

@@ -5,6 +5,7 @@
 import { useState, type ReactNode } from 'react'
 import { deliveryLabel } from '../../../../src/base/core/labels.ts'
 import { mainChanges } from '../../../../src/base/core/outline.ts'
+import { phrases } from '../../../../src/base/core/stored-phrases.ts'
 import type { Answer } from '../../api.ts'
 import { ConfirmDialog, Dialog } from '../../components/confirm-dialog.tsx'
 import { DiffView } from '../../components/diff-view.tsx'
@@ -14,6 +15,7 @@ import { ProblemBanner } from '../../components/problem.tsx'
 import { amountText } from '../../figures.ts'
 import { useAct, useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
+import { plainText } from '../../words.ts'
 
 type Planned = Answer<'GET /findings/{finding_id}/plan'>
 type Plan = NonNullable<Planned['plan']>
@@ -152,11 +154,12 @@ function Payment({ finding }: { finding: string }): ReactNode {
 }
 
 function Changes({ plan }: { plan: Plan }): ReactNode {
+  const hooks = plan.summary.filter((line) => line.startsWith(phrases.runsHook))
   return (
     <>
       <ul className="changes">
         {mainChanges(plan.summary).map((line) => (
-          <li key={line}>{visibleText(line)}</li>
+          <li key={line}>{plainText(line)}</li>
         ))}
       </ul>
       <details className="more">
@@ -164,6 +167,9 @@ function Changes({ plan }: { plan: Plan }): ReactNode {
         <DiffView label="What changes" before={linesBefore(plan)} after={linesAfter(plan)} />
         {plan.summary.slice(0, plan.records.length).map((line) => (
           <p key={line}>{visibleText(line.replace('provider record ', ''))}</p>
+        ))}
+        {hooks.map((line) => (
+          <p key={line}>{visibleText(line)}</p>
         ))}
       </details>
     </>

@@ -6,11 +6,17 @@ import { Section } from '../../components/page.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
 import { linkOf, linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
-import { adviceText } from '../../words.ts'
+import { plainText } from '../../words.ts'
 import type { OrderRecord } from '../types.ts'
 
+/** The end of an event's or operation's line. Its own page has the error. */
+const quotedError = /(?<= is (?:dead|uncertain|pending|sending|not processed yet))(?::| after) .*/s
+
 /** What asks for a person comes first, as the API sorts it. */
-export function OpenThings({ record: { open, findings } }: { record: OrderRecord }): ReactNode {
+export function OpenThings({ record }: { record: OrderRecord }): ReactNode {
+  const { open, findings, unserved } = record
+  // An unserved sale has this list in its details for a developer.
+  const worded = unserved ? visibleText : (text: string) => plainText(text.replace(quotedError, ''))
   return (
     <Section title="Open problems" flush>
       <ul className="rows">
@@ -26,17 +32,17 @@ export function OpenThings({ record: { open, findings } }: { record: OrderRecord
                 state={asks ? 'needs attention' : 'in progress'}
                 tone={asks ? 'bad' : 'busy'}
               />
-              {to === null ? (
-                <span>{visibleText(text)}</span>
-              ) : (
-                <Link to={to}>{visibleText(text)}</Link>
-              )}
+              {to === null ? <span>{worded(text)}</span> : <Link to={to}>{worded(text)}</Link>}
               {at !== null && (
                 <span className="muted">
                   {asks ? 'due' : 'next'} <Moment at={at} />
                 </span>
               )}
-              {problem && <p className="advice">What to do: {adviceText(problem.advice)}</p>}
+              {problem && (
+                <p className="advice">
+                  What to do: {(unserved ? visibleText : plainText)(problem.advice)}
+                </p>
+              )}
             </li>
           )
         })}

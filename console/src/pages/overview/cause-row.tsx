@@ -1,6 +1,7 @@
 /** A cause in one row: what is wrong, for whom, how often and for how much. Its advice opens on demand. */
 import { useState, type ReactNode } from 'react'
 import { Link } from 'wouter'
+import { Originals } from '../../components/for-developer.tsx'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { Amounts } from '../../components/money.tsx'
@@ -9,7 +10,7 @@ import { shortCount, shortId } from '../../figures.ts'
 import { linkOf, linkTo } from '../../links.ts'
 import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
-import { adviceText, plainTitle } from '../../words.ts'
+import { plainText } from '../../words.ts'
 import type { Overview } from '../types.ts'
 
 type Cause = Overview['causes'][number]
@@ -36,8 +37,7 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
   const [isOpen, setOpen] = useState(false)
   const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) }
   const to = useBuyersPage(cause) ?? pageOf(cause)
-  const isHook = cause.code === 'hook_fails'
-  const title = plainTitle(cause.title)
+  const title = plainText(cause.title)
   const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
   const button = `button small cause-button${isFirst ? ' primary' : ''}`
   // Several failed events can belong to one order, and the title counts the orders.
@@ -64,22 +64,16 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
         </Link>
       )}
       <div className="cause-advice" hidden={!isOpen}>
-        {isHook ? (
-          <details className="more">
-            <summary>Details for a developer</summary>
-            {visibleText(`${cause.title}. ${cause.reason}`)}
-          </details>
-        ) : (
-          <p>{visibleText(cause.reason)}</p>
-        )}
+        <p>{plainText(cause.reason)}</p>
         <p>
-          <strong>Next step:</strong> {adviceText(cause.action)}
+          <strong>Next step:</strong> {plainText(cause.action)}
         </p>
         {cause.since !== null && (
           <p className="muted">
             Began <Moment at={cause.since} />
           </p>
         )}
+        <Originals of={[cause.title, cause.reason, cause.action]} />
       </div>
     </li>
   )

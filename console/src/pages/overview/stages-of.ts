@@ -12,7 +12,11 @@ const told: Readonly<
   Record<Given['stage'], { readonly name: string; readonly to: string; readonly dead: string }>
 > = {
   inbox: { name: 'Inbox', to: linkTo('events', {}, { state: 'pending' }), dead: 'dead' },
-  waiting: { name: 'Waiting', to: linkTo('events', {}, { state: 'deferred' }), dead: 'dead' },
+  waiting: {
+    name: 'Postponed events',
+    to: linkTo('events', {}, { state: 'deferred' }),
+    dead: 'dead',
+  },
   gathering: { name: 'Asking the provider', to: linkTo('events'), dead: 'failing' },
   outbox: { name: 'Outbox', to: linkTo('outbox', {}, { state: 'unfinished' }), dead: 'dead' },
   findings: { name: 'Recorded problems', to: linkTo('findings'), dead: 'dead' },

@@ -7,6 +7,7 @@ import { usePaymentLine } from '../../components/payment-line.tsx'
 import { countOf, groupedText, shortId } from '../../figures.ts'
 import { linkOf, linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
+import { plainText } from '../../words.ts'
 import type { Overview } from '../types.ts'
 import { CauseRow } from './cause-row.tsx'
 
@@ -95,7 +96,7 @@ function Waiting({ of }: { of: Overview['unserved']['items'][number] }): ReactNo
     <li>
       <Link to={linkOf(about.kind, about.id) ?? ''}>{line ?? visibleText(subject ?? name)}</Link>
       <span className="muted">
-        {visibleText(why)}, <Moment at={since} />
+        {plainText(why)}, <Moment at={since} />
       </span>
     </li>
   )

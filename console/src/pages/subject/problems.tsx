@@ -7,7 +7,7 @@ import { PaymentLine } from '../../components/payment-line.tsx'
 import { linkOf, linkTo } from '../../links.ts'
 import { useMay, useSession } from '../../session.tsx'
 import { visibleText } from '../../visible-text.ts'
-import { adviceText, plainTitle, wordsOf } from '../../words.ts'
+import { plainText, wordsOf } from '../../words.ts'
 import { ReplayDialog } from '../event/acts.tsx'
 import { RedecideDialog } from '../event/redecide.tsx'
 import { RepairDialog } from '../finding/repair.tsx'
@@ -49,22 +49,23 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
 function Words({ of: problem }: { of: Problem }): ReactNode {
   const isPlain =
     problem.sale_id === undefined && (problem.kind === 'operation' || problem.fix === 'replay')
+  const worded = problem.sale_id === undefined ? plainText : visibleText
   return (
     <>
       {problem.title === undefined ? (
         <strong>{visibleText(problem.cause)}</strong>
       ) : isPlain ? (
-        <strong>{plainTitle(problem.title)}.</strong>
+        <strong>{plainText(problem.title)}.</strong>
       ) : (
         <>
-          <strong>{visibleText(problem.title)}.</strong> {visibleText(problem.cause)}
+          <strong>{worded(problem.title)}.</strong> {worded(problem.cause)}
         </>
       )}{' '}
       <Link to={linkOf(problem.kind, problem.id) ?? ''}>Details</Link>
       {problem.order_id !== null && problem.sale_id === undefined && (
         <PaymentLine order={problem.order_id} />
       )}
-      {problem.advice !== undefined && <p>What to do: {adviceText(problem.advice)}</p>}
+      {problem.advice !== undefined && <p>What to do: {worded(problem.advice)}</p>}
     </>
   )
 }

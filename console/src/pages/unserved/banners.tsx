@@ -2,6 +2,7 @@
 import type { ReactNode } from 'react'
 import { Banner } from '../../components/banner.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
+import { ForDeveloper } from '../../components/for-developer.tsx'
 import { PaymentLine } from '../../components/payment-line.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { Money } from '../../components/money.tsx'
@@ -10,6 +11,7 @@ import { linkTo } from '../../links.ts'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
+import { plainText } from '../../words.ts'
 import type { OrderRecord, UnservedSale } from '../types.ts'
 import { SaleButton, SaleButtons } from './buttons.tsx'
 import { Reminder } from './remind.tsx'
@@ -42,13 +44,10 @@ export function UnservedBanner({
         <Money {...sale} /> · <Moment at={sale.since} />
       </p>
       {reasons.map((reason) => (
-        <p key={reason}>{visibleText(reason)}</p>
+        <p key={reason}>{plainText(reason)}</p>
       ))}
       {mayOperate && <p>What to do: {adviceOf(sale)}</p>}
-      <details className="more">
-        <summary>Details for a developer</summary>
-        {children}
-      </details>
+      <ForDeveloper>{children}</ForDeveloper>
     </Banner>
   )
 }

@@ -71,9 +71,10 @@ export function hookCauses({
   const unrecorded = findings.filter(({ kind }) => kind === 'paid_there')
   const explainsPayments = unrecorded.length > 0 && unrecorded.every(({ isSymptom }) => isSymptom)
   const explains = ['dead_events', ...(explainsPayments ? ['findings paid_there'] : [])]
-  const ofEvents = events
-    .slice(0, mostErrors)
-    .map((each, at) => ({ ...eventCause(each, replayable, at === mostErrors - 1 ? others : 0), explains }))
+  const ofEvents = events.slice(0, mostErrors).map((each, at) => ({
+    ...eventCause(each, replayable, at === mostErrors - 1 ? others : 0),
+    explains,
+  }))
   const ofFetches = failingFetches
     .filter((each) => originOf(fetchCodeOf(each)) === 'app' && now - each.since > failingMs)
     .slice(0, mostErrors)

@@ -74,7 +74,8 @@ export function presentWords(
   const isOrdinary = group !== undefined && problemWords(group).action === cause?.action
   if (cause === undefined || isOrdinary) return own
   // The cause's title counts the other buyers' events too.
-  const isOwnTitle = group !== undefined || problem.kind === 'dead_event' || problem.kind === 'paid_there'
+  const isOwnTitle =
+    group !== undefined || problem.kind === 'dead_event' || problem.kind === 'paid_there'
   return { title: isOwnTitle ? own.title : cause.title, action: cause.action }
 }
 
