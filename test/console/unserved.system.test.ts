@@ -274,7 +274,10 @@ it('counts a failing sale once, although reconciliation reports its payment too'
   await shop.pass(hour)
   const served = { served: 1 }
   expect(await shop.money()).toEqual({ 1: served, 2: served, 3: served })
-  expect([await shop.causes(), await shop.findings()]).toEqual([[], []])
+  expect(await shop.causes()).toEqual([])
+  const after = await shop.api()
+  expect((await after.get('/findings?state=open&repeats=false')).items).toEqual([])
+  expect((await after.get('/overview')).unserved.count).toBe(0)
 })
 
 it('keeps the error of a failing call under Details', async () => {

@@ -15,7 +15,7 @@ import {
 } from './findings.ts'
 import { withPresentTitles } from './present-words.ts'
 import { runColumns, runView } from './reconciliation.ts'
-import { failingPaymentSql } from '../../monitoring/health/signals/findings.ts'
+import { isSymptomSql } from '../../monitoring/health/signals/findings.ts'
 import { isAlarmSql } from '../../monitoring/registry/finding-kinds.ts'
 
 export const findingList = defineList({
@@ -74,7 +74,7 @@ export async function listFindings(
 
 /** Each failing event of a sale has a problem, and so does the payment that none of them can record. */
 function isRepeatSql(s: string): string {
-  return `(t.state = 'open' and (${failingPaymentSql(s, 't')} is not null or t.kind = 'dead_event' and exists (
+  return `(t.state = 'open' and (${isSymptomSql(s, 't')} or t.kind = 'dead_event' and exists (
     select from ${s}findings earlier where earlier.order_id = t.order_id and earlier.kind = 'dead_event' and earlier.state = 'open'
       and (earlier.due_at, earlier.finding_id) < (t.due_at, t.finding_id) offset 0)))`
 }

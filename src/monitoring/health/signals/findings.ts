@@ -39,18 +39,26 @@ export interface FindingSignals {
   readonly findings: readonly FindingGroup[]
 }
 
-/**
- * The key of the failed event that the unrecorded payment of the finding `t` waits for, if that event's own problem is
- * open. After the event has succeeded, the finding says nothing new until reconciliation has seen it again.
- */
+const deadOf = (t: string): string => `dead.order_id = ${t}.order_id and dead.kind = 'dead_event'`
+
+/** The key of the failing event that keeps the payment of the finding `t` from being recorded, if its own problem is open. */
 export function failingPaymentSql(s: string, t: string): string {
   return `case when ${t}.kind = 'paid_there' then (select min(dead.event_key) from ${s}findings dead join ${s}event_failures failure using (event_key)
-    where dead.order_id = ${t}.order_id and dead.kind = 'dead_event'
-      and (dead.state in ('open', 'repairing') or dead.state = 'closed' and dead.closed_at > ${t}.last_seen_at)
+    where ${deadOf(t)} and dead.state in ('open', 'repairing')
       and ${t}.evidence ->> 'payment' = any (failure.payment_id || failure.sale_ids)) end`
 }
 
-const isSymptom = (s: string): string => `${failingPaymentSql(s, 'findings')} is not null`
+/**
+ * Whether the finding `t` only reports the payment of a failing event. It still does after that event has recorded the
+ * payment, because only the daily reconciliation closes it.
+ */
+export function isSymptomSql(s: string, t: string): string {
+  return `case when ${t}.kind = 'paid_there' and ${t}.state = 'open' then ${failingPaymentSql(s, t)} is not null
+    or exists (select from ${s}findings dead where ${deadOf(t)} and dead.state = 'closed' offset 0)
+      and exists (select from ${s}ledger_payments p where p.order_id = ${t}.order_id and p.payment_id = ${t}.evidence ->> 'payment'
+        and p.applied and p.recorded_at > ${t}.last_seen_at offset 0) else false end`
+}
+
 const open = (s: string): string =>
   `${s}findings where state in ('open', 'repairing') and ${isAlarmSql('kind')}`
 const isOverdue = 'due_at < now()'
@@ -82,13 +90,13 @@ export const findingSignals: SignalSql<FindingSignals> = {
     list(`select class, evidence ->> 'destination' as destination, ${counted}, count(*) filter (where (is_first or kind <> 'dead_event') and not is_symptom) as cases,
         count(*) filter (where is_first and ${isOverdue}) as "overdueCases",
         ${ms(`max(due_at) filter (where is_first and ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
-      from (select *, row_number() over (partition by kind, ${caseSql('finding_id')} order by due_at) = 1 as is_first, ${isSymptom(s)} as is_symptom from ${open(s)}) f
+      from (select *, row_number() over (partition by kind, ${caseSql('finding_id')} order by due_at) = 1 as is_first, ${isSymptomSql(s, 'findings')} as is_symptom from ${open(s)}) f
       group by 1, 2, kind order by class, kind`),
   findings: (s) =>
     list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, "isSymptom",
         case when f.amounts is null then ${paidSql(s, 'f.orders')} else ${moneySql} end as money,
         (select subject from ${s}orders where order_id = f."order") as subject
-      from (select ${counted}, ${isSymptom(s)} as "isSymptom", ${mostUrgent('finding_id')} as id, ${mostUrgent('class')} as class, ${mostUrgent('severity')} as severity,
+      from (select ${counted}, ${isSymptomSql(s, 'findings')} as "isSymptom", ${mostUrgent('finding_id')} as id, ${mostUrgent('class')} as class, ${mostUrgent('severity')} as severity,
           ${mostUrgent('order_id')} as "order", ${mostUrgent('evidence')} || ${unknownPrices} as evidence,
           string_agg(${namedMoney(s)}, ', ') as amounts,
           array_agg(order_id) filter (where class = 'contradiction') as orders

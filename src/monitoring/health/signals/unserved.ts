@@ -1,6 +1,7 @@
 /** Who may have paid without being served. Unfinished work counts, because a webhook's 200 only means that it was stored. */
 import { allKinds, findingKinds } from '../../registry/finding-kinds.ts'
 import { literal } from '../../../base/postgres/literal.ts'
+import { isSymptomSql } from './findings.ts'
 import { eventSql, pendingQueues } from './inbox.ts'
 import { isLateSql } from './outbox.ts'
 import { list, ms, one, type SignalSql } from './signal.ts'
@@ -71,7 +72,7 @@ function withheldSql(s: string): string {
     from ${s}findings f
     left join ${s}orders o on o.order_id = coalesce(f.order_id, f.evidence ->> 'order')
     left join ${s}workflow_states w on w.workflow = o.workflow and w.state = o.state
-    where f.state in ('open', 'repairing') and (w.entitles is not true or ${isOneOf(despiteAccess)})
+    where f.state in ('open', 'repairing') and (w.entitles is not true or ${isOneOf(despiteAccess)}) and not ${isSymptomSql(s, 'f')}
       and (${isOneOf(withholding)} or not ${isOneOf(findingKinds)} and exists (
         select from ${s}ledger_decisions d where d.event_key = f.event_key and d.final and d.kind = 'contradicted' offset 0))`
 }
