@@ -137,14 +137,14 @@ row('quantity_differs', 'take back seats that were added during the free days of
     problem.says(/correct the subscription's items/i)
     shop.next.api.changeSubscription(subscription, { quantity: 1 })
   },
-  money: { ada: { seats: 2, tokens: 1000 } },
+  money: { ada: { seats: 1, tokens: 1000 } },
 })
 
 row('paid_twice', 'cancel the older of two sources’ subscriptions', {
   app: { from: 'lemonSqueezy', to: 'paddle' },
   cause: (shop) => shop.start().then(() => shop.import()),
   follow: (problem) => problem.run(/^billing cancel/, { fill }),
-  money: { ada: { seats: 2, tokens: 1000 } },
+  money: { ada: { seats: 1, tokens: 1000 } },
 })
 
 const paidAtBoth = {
@@ -159,13 +159,13 @@ const paidAtBoth = {
 row('paid_twice', 'refund the overlap', {
   ...paidAtBoth,
   follow: (problem) => problem.run(/^billing refund/, { fill }),
-  money: { ada: { seats: 2, tokens: 1323 } },
+  money: { ada: { seats: 1, tokens: 1323 } },
 })
 
 row('paid_twice', 'keep the overlap', {
   ...paidAtBoth,
   follow: (problem) => problem.dismiss(),
-  money: { ada: { seats: 2, tokens: 2000 } },
+  money: { ada: { seats: 1, tokens: 2000 } },
 })
 
 row('paid_twice', 'cancel and refund after both sources have renewed', {
@@ -178,5 +178,5 @@ row('paid_twice', 'cancel and refund after both sources have renewed', {
     await shop.pass(day)
   },
   follow: (problem) => problem.run(/^billing refund/, { fill }),
-  money: { ada: { seats: 2, tokens: 2000 } },
+  money: { ada: { seats: 1, tokens: 2000 } },
 })
