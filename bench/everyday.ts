@@ -211,10 +211,11 @@ async function consolePages({ pool, meter, hookledger, rounds }: Shop): Promise<
       'select p.*, o.subject from ledger_payments p join orders o using (order_id) order by decision_id desc',
     ),
   )
+  const select = await cpuMs(5000, () => pool.query('select $1::text', [ada.email]))
   return {
     payments_export_vs_join: (await cpuMs(1, get('/export/payments.csv'))) / join,
     customers_export_vs_join: (await cpuMs(1, get('/export/customers.csv'))) / join,
-    search_cpu_ms: await cpuMs(20, get(`/search?q=${ada.email}`)),
+    search_vs_select: (await cpuMs(20, get(`/search?q=${ada.email}`))) / select,
   }
 }
 

@@ -33,6 +33,7 @@ import { benchSupport } from './support.ts'
 import { benchSuspects } from './suspects.ts'
 import { benchUsage } from './usage/usage.ts'
 import { benchTakings } from './takings.ts'
+import { benchUnserved } from './unserved.ts'
 import { benchYears } from './years.ts'
 import { benchIdle } from './idle.ts'
 import { benchSlowHandler } from './slow-handler.ts'
@@ -68,6 +69,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   'launch-day': benchLaunchDay,
   usage: benchUsage,
   takings: benchTakings,
+  unserved: benchUnserved,
   years: benchYears,
   'busy-shop': benchBusyShop,
   erasure: benchErasure,
@@ -92,6 +94,7 @@ const smaller: Readonly<
   backlog: { backlog: '100000' },
   // Both histories must be longer than the 20,000 rows that one page of a list scans.
   takings: { records: '60000' },
+  unserved: { records: '700000' },
   years: { records: '250000' },
   erasure: { records: '200', rounds: '3' },
   everyday: { records: '100', rounds: '3' },

@@ -160,7 +160,7 @@ function copyOf(column: string, orders: number): string {
 }
 
 /** Fulfills one real order, and copies its rows. */
-async function fill(pool: pg.Pool, hookledger: Hookledger, orders: number): Promise<void> {
+export async function fill(pool: pg.Pool, hookledger: Hookledger, orders: number): Promise<void> {
   await pool.query(`insert into shop.carts (id, buyer) values (1, 'user:1')`)
   await partsOf(hookledger).register()
   await deliver(hookledger, payment)

@@ -25,7 +25,8 @@ const budgets: Readonly<Record<number, Costs>> = {
   },
   2000: {
     '/sales': { buffers: 400_000, cpu_ms: 3500 },
-    'daily checks on cron': { requests: 780, buffers: 3_600_000, calls: 8, longest_cpu_ms: 1000 },
+    // The audit takes 1.4 million of these buffers.
+    'daily checks on cron': { requests: 780, buffers: 5_000_000, calls: 8, longest_cpu_ms: 1000 },
   },
 }
 
