@@ -64,7 +64,7 @@ describe('a commit of a worker', () => {
       const { shop, proxy, worker, load } = await proxied()
       // decisions, and the batch row that goes before them
       const faults = [
-        proxy.arm({ mode, match: /ledger_decisions/, nth: 2 }),
+        proxy.arm({ mode, match: /insert into \S*ledger_decisions/, nth: 2 }),
         proxy.arm({ mode, match: /^insert into "hookledger".inbox_batches/, nth: 4 }),
         proxy.arm({ mode, match: /shop\.accounts/, nth: 1 }),
       ]
@@ -92,7 +92,7 @@ describe('a commit of a worker', () => {
       for (; armed; strikes++)
         await proxy.arm({
           mode: modes[strikes % 2] as CommitFaultMode,
-          match: /ledger_decisions/,
+          match: /insert into \S*ledger_decisions/,
           nth: 2,
         }).struck
     }
