@@ -1,4 +1,4 @@
--- When a release that guards retries has last written this row. Release 0.12.0 moves only `called_at`.
+-- When a release that guards retries last completed a call of the cron route. Release 0.12.0 moves only `completed_at`.
 alter table /* schema */invocations add column guarded_at timestamptz;
 
 -- Generated from sql/ by "npm run migration". Edit the definitions there.

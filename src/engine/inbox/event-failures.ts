@@ -19,7 +19,7 @@ export function isFinishedSql(s: string, key: string): string {
 /** Whether a worker of 0.12.0 is running, or that release has had the cron route's last call. It lacks the guards of a retry. */
 export function hasUnguardedWorkerSql(s: string): string {
   return `(exists (select from ${s}processes where not guards_retries and seen_at > now() - interval '30 seconds')
-    or exists (select from ${s}invocations where caller = 'cron' and called_at > greatest(guarded_at, now() - interval '1 hour')))`
+    or exists (select from ${s}invocations where caller = 'cron' and completed_at > greatest(guarded_at, now() - interval '1 hour')))`
 }
 
 export function isBuiltInSql(row: string): string {

@@ -319,11 +319,13 @@ export class Watch {
       seconds = minuteSeconds,
     } = call
     const db = this.#parts.database()
+    // A failed start must also be recorded before `migrate`, when that column is missing.
+    const isGuarded = caller === 'cron' && isCompleted
     const gap = `(extract(epoch from excluded.completed_at - i.completed_at) * 1000)::bigint`
     const rows = await db.query({
-      text: `insert into ${db.schema}invocations as i (caller, result, cannot_start, completed_at, guarded_at)
-        values ($1, $2, $3::boolean, case when $5::boolean then now() end, now())
-        on conflict (caller) do update set called_at = now(), guarded_at = now(), result = excluded.result, cannot_start = excluded.cannot_start,
+      text: `insert into ${db.schema}invocations as i (caller, result, cannot_start, completed_at${isGuarded ? ', guarded_at' : ''})
+        values ($1, $2, $3::boolean, case when $5::boolean then now() end${isGuarded ? ', now()' : ''})
+        on conflict (caller) do update set called_at = now(), ${isGuarded ? 'guarded_at = now(),' : ''} result = excluded.result, cannot_start = excluded.cannot_start,
           completed_at = coalesce(excluded.completed_at, i.completed_at),
           gaps_ms = case when ${gap} >= ${minuteSeconds * 1000} then (${gap} || i.gaps_ms)[1:5] else i.gaps_ms end
         where i.called_at <= now() - $4::integer * interval '1 second' or i.result is distinct from excluded.result
