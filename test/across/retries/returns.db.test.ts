@@ -112,7 +112,7 @@ it("stops an invoice's handler, although only another event names its payment", 
   expect([await shop.served(), await shop.problems()]).toEqual([[], ['dead_event']])
 })
 
-it('does not call afterCommit during a dispute that keeps the access', async () => {
+it('does not call afterCommit.paid during a dispute that keeps the access', async () => {
   const shop = await open('afterCommit')
   const { billing } = shopOptions(hookledger, shop)
   shop.options = { billing: { ...billing, openDispute: 'keep' } }
@@ -124,7 +124,7 @@ it('does not call afterCommit during a dispute that keeps the access', async () 
   await shop.wait(2 * hour, hour)
   expect([await shop.column('select state from orders'), await shop.served()]).toEqual([
     ['paid'],
-    [],
+    ['disputed'],
   ])
 })
 
