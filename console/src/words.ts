@@ -88,7 +88,7 @@ export function sentence(name: string): string {
 
 /** What only a developer understands, and what support reads in its place. A command that has no button stays. */
 const plainPhrases: readonly (readonly [technical: RegExp, plain: string])[] = [
-  [/^(“?).* fails(?= for [\d,]+ \w+(?:$|”)|$)/s, '$1The app fails'],
+  [/(?<=^|“)[^“]* fails(?= for [\d,]+ \w+(?:$|”| \()|$)/, 'The app fails'],
   [/ The error: .*/s, ''],
   [/(?<=so the order cannot be updated): .*/s, '.'],
   [/ to billing-hooks\b/, ' to the app'],

@@ -50,7 +50,7 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   await go('/orders/1')
   await page.getByRole('link', { name: 'Resolve the hold' }).click()
   await page.waitForURL(/findings/)
-  await page.getByText('Payment held:').waitFor()
+  await page.getByText('Payment held:').first().waitFor()
   await settled()
   await capture('finding')
   expect(await page.locator('.banner-text').innerText()).toMatch(

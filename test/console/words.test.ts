@@ -179,6 +179,12 @@ describe('plainText', () => {
     expect(plainText(title) + plainText(action)).not.toMatch(/hook|outbox/)
   })
 
+  it('rewords only the title that a step quotes', () => {
+    expect(plainText('ada ran problems dismiss on “fulfill fails for 1 sale”')).toBe(
+      'ada ran problems dismiss on “The app fails for 1 sale”',
+    )
+  })
+
   it('leaves a command that has no button', () => {
     const advice = 'Enable it at the provider, and run hookledger reconcile.'
     expect(plainText(advice)).toBe(advice)
