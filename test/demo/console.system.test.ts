@@ -60,7 +60,7 @@ it('ends with a green overview', { timeout: 300_000 }, async () => {
 
   for (const [name, answer] of Object.entries(answers)) {
     await page.goto(`${url}/console`)
-    // The row of a failing sale does not name its buyer, but its link has the error.
+    // A failing sale is found by the error in its link.
     const review = page
       .locator(`.cause a[href*=${name}]`)
       .or(page.locator('.cause', { hasText: `${name}@example.com` }).getByRole('link'))
