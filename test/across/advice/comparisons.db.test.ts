@@ -51,7 +51,6 @@ row('paid_there', 'fix fulfill, and replay its events', {
     await problem.run(/^replay/)
   },
   money: { ada: once },
-  endsDaily: true,
 })
 
 /** Stripe has nothing of Ada's sale, as if its webhook had come from another sandbox. */

@@ -1,4 +1,5 @@
 /** The open findings, without those that are only a note on their customer. */
+import { isHealedPaymentSql } from '../../../recovery/reconciliation/findings/healed-payment.ts'
 import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import type { Evidence } from '../../../engine/workflow/kinds/kind.ts'
 import { caseSql, first, list, ms, paidSql, sums, type Amount, type SignalSql } from './signal.ts'
@@ -39,24 +40,16 @@ export interface FindingSignals {
   readonly findings: readonly FindingGroup[]
 }
 
-const deadOf = (t: string): string => `dead.order_id = ${t}.order_id and dead.kind = 'dead_event'`
-
 /** The key of the failing event that keeps the payment of the finding `t` from being recorded, if its own problem is open. */
 export function failingPaymentSql(s: string, t: string): string {
   return `case when ${t}.kind = 'paid_there' then (select min(dead.event_key) from ${s}findings dead join ${s}event_failures failure using (event_key)
-    where ${deadOf(t)} and dead.state in ('open', 'repairing')
+    where dead.order_id = ${t}.order_id and dead.kind = 'dead_event' and dead.state in ('open', 'repairing')
       and ${t}.evidence ->> 'payment' = any (failure.payment_id || failure.sale_ids)) end`
 }
 
-/**
- * Whether the finding `t` only reports the payment of a failing event. It still does after that event has recorded the
- * payment, because only the daily reconciliation closes it.
- */
+/** Whether the finding `t` only reports the payment of a failing event, or of one that has healed since the last reconciliation. */
 export function isSymptomSql(s: string, t: string): string {
-  return `case when ${t}.kind = 'paid_there' and ${t}.state = 'open' then ${failingPaymentSql(s, t)} is not null
-    or exists (select from ${s}findings dead where ${deadOf(t)} and dead.state = 'closed' offset 0)
-      and exists (select from ${s}ledger_payments p where p.order_id = ${t}.order_id and p.payment_id = ${t}.evidence ->> 'payment'
-        and p.applied and p.recorded_at > ${t}.last_seen_at offset 0) else false end`
+  return `(${t}.state = 'open' and ${failingPaymentSql(s, t)} is not null or ${isHealedPaymentSql(s, t)})`
 }
 
 const open = (s: string): string =>

@@ -1,6 +1,7 @@
 /** Closes findings about events that are decided by now, and reports overdue waits that no worker reported. */
 import { toldAgainSql } from '../../../engine/inbox/mended-event.ts'
 import { discrepancy } from '../findings/discrepancy.ts'
+import { isHealedPaymentSql } from '../findings/healed-payment.ts'
 import type { CheckDeps, CheckResult } from './check.ts'
 import { waitFinding } from '../../../engine/worker/upkeep/wait-finding.ts'
 import { closeSql } from '../../../base/core/finding-states.ts'
@@ -13,6 +14,7 @@ const graceMinutes = 5
 /**
  * Closes `event_missing`, `wait_overdue` and `dead_event` findings whose event, or its newer version, is decided.
  * A missing event that now waits or is dead is closed too, because those states have findings of their own.
+ * So is the `paid_there` of a sale that has healed, which a comparison with Stripe would end only on the next day.
  */
 export async function closeDecidedEvents({
   db,
@@ -32,7 +34,8 @@ export async function closeDecidedEvents({
 
 function decidedSql(s: string): string {
   return `with over as materialized (
-      select f.finding_id, e.event_key, d.order_id, case when d.kind is not null then 'it was decided: ' || d.kind
+      select f.finding_id, e.event_key, d.order_id, case when f.kind = 'paid_there' then 'its payment was recorded'
+          when d.kind is not null then 'it was decided: ' || d.kind
           when w.event_key is not null then 'it is here and waits' when x.event_key is not null then 'it is here and dead'
           when a.event_key is not null then 'the same was told again, and decided'
           else 'it was ignored' end as because
@@ -46,9 +49,10 @@ function decidedSql(s: string): string {
       left join ${s}inbox_dead x on f.kind = 'event_missing' and x.event_key = e.event_key
       left join lateral (select i.event_key from ${s}inbox_events i
         where f.kind = 'dead_event' and i.event_key = e.event_key and ${toldAgainSql(s, 'i', decidedTwin(s))}) a on true
-      where f.kind in ('event_missing', 'wait_overdue', 'dead_event') and f.state in ('open', 'repairing')
-        and (d.kind is not null or w.event_key is not null or x.event_key is not null or a.event_key is not null
-          or exists (select 1 from ${s}inbox_ignored i where i.event_key = e.event_key))
+      where f.kind in ('event_missing', 'wait_overdue', 'dead_event', 'paid_there') and f.state in ('open', 'repairing')
+        and case when f.kind = 'paid_there' then ${isHealedPaymentSql(s, 'f')}
+          else d.kind is not null or w.event_key is not null or x.event_key is not null or a.event_key is not null
+            or exists (select 1 from ${s}inbox_ignored i where i.event_key = e.event_key) end
       order by f.finding_id limit $1 for update of f),
     verified as (
       update ${s}repairs r set verified_at = now() from over where r.finding_id = over.finding_id and r.verified_at is null)
