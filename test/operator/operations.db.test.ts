@@ -226,7 +226,7 @@ describe('nextStep', () => {
       'never, asks: check at email whether it was done, then: hookledger outbox resolve ID --as sent (or --as not-done) --reason …',
     )
     expect(await stepOf({ state: 'dead' })).toMatch(
-      /^never, asks: 1 email is failing.+outbox retry ID/,
+      /^never, asks: 1 email is failing.+by hand, discard it first.+outbox retry ID/,
     )
     expect(await stepOf({ state: 'discarded' })).toBe('never, by itself: nothing: it is finished')
   })

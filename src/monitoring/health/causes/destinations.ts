@@ -118,12 +118,16 @@ function failedWords(
         ? retry
         : `${isEmail && canResend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`),
   ].filter(Boolean)
+  const byHand =
+    dead > 0 && canRetryHelp(stored)
+      ? ` If you have done the work of ${count === 1 ? 'this' : 'one'} by hand, discard it first, or a retry repeats it.`
+      : ''
   return {
     code: 'destination_fails',
     name,
     title: `${things} ${unknown === count ? 'may not have been sent' : `${count === 1 ? 'is' : 'are'} failing`}`,
     reason,
-    action: `${step} ${next.length === 0 ? `It is retried, at once if you then ${retry}.` : `Then ${next.join(', and ')}.`}${retried > 0 ? ' Retries continue meanwhile, for three days.' : ''}`,
+    action: `${step} ${next.length === 0 ? `It is retried, at once if you then ${retry}.` : `Then ${next.join(', and ')}.`}${byHand}${retried > 0 ? ' Retries continue meanwhile, for three days.' : ''}`,
   }
 }
 
