@@ -84,6 +84,7 @@ export function slowCallsJob(db: Database, requireSameDatabase: () => Promise<vo
       if ((await db.query({ text: `select ${dueSql(s)} limit 1` })).length === 0) return false
       await requireSameDatabase()
       // A destination that has just failed gets one call, because its circuit breaker would leave the others pending.
+      // A pending call with the code `returned` counts as an operator's wish, so that code is removed.
       const rows = await db.query({
         text: `with due as materialized (
             select operation_id from (select r.operation_id, d.failures, row_number() over (partition by o.destination order by r.due_at) as place
@@ -92,7 +93,8 @@ export function slowCallsJob(db: Database, requireSameDatabase: () => Promise<vo
             where operation_id in (table due) and due_at <= now() order by 1 for update skip locked),
           dead as materialized (select operation_id, created_at, ${isHeldSql(s)} as is_held from ${s}outbox_operations o
             where operation_id in (table mine) and state = 'dead' order by operation_id for no key update skip locked),
-          revived as (update ${s}outbox_operations set state = 'pending', next_attempt_at = now()
+          revived as (update ${s}outbox_operations set state = 'pending', next_attempt_at = now(),
+              error_code = case when error_code not like 'returned:%' then error_code end
             where operation_id in (select operation_id from dead where not is_held) returning operation_id),
           postponed as (update ${s}operation_retries set due_at = now() + interval '1 hour' where operation_id in (
               select operation_id from ${s}outbox_operations where operation_id in (table mine except table revived)

@@ -5,6 +5,7 @@
 import * as hookledger from 'hookledger'
 import { describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
+import { actsOver } from '../../../src/operator/outbox/controls.ts'
 import { replayEvent, replayKeys } from '../../../src/recovery/repair/replay/replay.ts'
 import { kinds, shopOptions } from './config.ts'
 import { hour, minute, tenAttemptsMs, useShop } from './shop.ts'
@@ -289,4 +290,59 @@ it('keeps afterCommit.refunded behind a dead afterCommit.paid that is still due'
   await shop.deliver()
   await shop.wait(2 * hour, 30 * minute)
   expect(await shop.served()).toEqual(['paid', 'refunded'])
+})
+
+/** The product's own `paid` never fails, but waits behind the catalogue's. */
+async function openWithTwoHooks() {
+  const shop = await open('afterCommit')
+  const { billing } = shopOptions(hookledger, shop)
+  const mailed = []
+  const afterCommit = { paid: ({ key }) => void mailed.push(key) }
+  const products = { ebook: { ...billing.products.ebook, afterCommit } }
+  shop.options = { billing: { ...billing, products } }
+  shop.app = shop.instance()
+  return { shop, mailed }
+}
+
+it.each(['stays dead', 'is discarded'])(
+  'withholds a paid hook that has waited behind one that %s',
+  async (end) => {
+    const { shop, mailed } = await openWithTwoHooks()
+    await shop.break()
+    const { paymentIntent } = shop.buy()
+    await shop.deliver()
+    const { id } = shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    await shop.repair()
+    await shop.wait(4 * minute)
+    if (end === 'is discarded') {
+      const [first] = await shop.column('select operation_id from outbox_operations order by sequence')
+      const parts = partsOf(shop.app)
+      const acts = await actsOver(parts, parts.database())
+      await acts.discard(first, { reason: 'refunded', actor: 'ada' })
+      await shop.wait(minute)
+    }
+    expect([await shop.served(), mailed]).toEqual([['refunded'], []])
+
+    shop.stripe.failRefund(id)
+    await shop.deliver()
+    await shop.wait(2 * hour, 30 * minute)
+    expect(mailed).toHaveLength(1)
+  },
+)
+
+it('withholds a released call again if a second refund comes before its turn', async () => {
+  const { shop, mailed } = await openWithTwoHooks()
+  const { paymentIntent } = await shop.failSale()
+  const { id } = shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.wait(4 * minute, 2 * minute)
+  shop.stripe.failRefund(id)
+  await shop.deliver()
+  await shop.wait(2 * hour, 30 * minute)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(2 * hour, 30 * minute)
+  expect([await deliveries(shop), mailed]).toEqual([0, []])
 })

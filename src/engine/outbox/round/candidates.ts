@@ -26,7 +26,7 @@ export interface Candidate {
    * or dispute withholds does not count, because the call that reports that would wait for ever.
    */
   readonly blocked: boolean
-  /** It has failed or waited for an outage, and has not been released from a stop by a refund since. */
+  /** It has failed, or waits for an outage or a failed call. False if an operator sends it despite a refund. */
   readonly isLate: boolean
   /** When it was due, exactly as the database writes it. */
   readonly dueAt: string
@@ -51,19 +51,20 @@ export async function lockDue(
   most: number,
   from: string,
 ): Promise<Candidate[]> {
-  const blocked =
+  const isBehind = (condition: string): string =>
     destination.contract.sequence === 'order'
       ? // not EXISTS, which could be answered by reading everything that is open, once
         `coalesce(o.order_id is not null and (select true from ${s}outbox_operations e
           where e.order_id = o.order_id and e.destination = o.destination and e.sequence < o.sequence
-            and e.state not in ('sent', 'canceled', 'discarded')
-            and case when e.state = 'dead' then not (${isReturnedSql(s, 'e')}) else true end limit 1), false)`
+            and e.state not in ('sent', 'canceled', 'discarded') and ${condition} limit 1), false)`
       : 'false'
+  const blocked = isBehind(`case when e.state = 'dead' then not (${isReturnedSql(s, 'e')}) else true end`)
   const readAt = performance.now()
   const rows = await tx.query<OperationRow & Omit<Candidate, 'standing' | 'readAt'>>({
     text: `select ${operationColumns}, o.state = 'uncertain' as uncertain, o.attempts,
         o.while_states as "whileStates", o.next_attempt_at::text as "dueAt", ${blocked} as blocked,
-        (o.attempts > 0 or o.created_at < (select blocked_until from ${s}outbox_destinations where destination = $1)) is true
+        (o.attempts > 0 or o.created_at < (select blocked_until from ${s}outbox_destinations where destination = $1)
+          or ${isBehind('e.last_error is not null')}) is true
           and ${codeSql('o.last_error', 'o.error_code')} is distinct from 'returned' as "isLate",
         extract(epoch from o.created_at)::double precision * 1000 as "recordedMs"
       from ${s}outbox_operations o
@@ -131,7 +132,7 @@ export async function sortCandidates(
   const stopsUncertain = !traits.isUnrepeatable && ctx.destination.contract.sequence !== 'order'
   const mayDeliver = (standing: OperationStanding): boolean =>
     !standing.uncertain || (stopsUncertain && planOf(standing, traits).act === 'call')
-  const retries = due.filter((each) => each.isLate && !each.blocked && mayDeliver(each.standing))
+  const retries = due.filter((each) => each.isLate && mayDeliver(each.standing))
   const ids = retries.map(({ operationId }) => operationId)
   const returnedIds = await returnedOperations(ctx.db.schema, tx, ids)
   const returned = due.filter(({ operationId }) => returnedIds.has(operationId))
