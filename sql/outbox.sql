@@ -99,7 +99,7 @@ begin
     from (
       select o.operation_id, o.next_attempt_at,
         o.state = 'pending' and o.attempts = 0 and o.first_attempt_at is null and o.while_states is null and not o.flagged
-          and (o.created_at < figures.blocked_until) is not true
+          and o.last_error is null and (o.created_at < figures.blocked_until) is not true
           and not (in_sequence and o.order_id is not null and coalesce((
             select true from /* schema */outbox_operations e
             where e.order_id = o.order_id and e.destination = o.destination and e.sequence < o.sequence

@@ -316,10 +316,14 @@ it.each(['stays dead', 'is discarded'])(
     await shop.repair()
     await shop.wait(4 * minute)
     if (end === 'is discarded') {
-      const [first] = await shop.column('select operation_id from outbox_operations order by sequence')
+      const [first, second] = await shop.column(
+        'select operation_id from outbox_operations order by sequence',
+      )
       const parts = partsOf(shop.app)
-      const acts = await actsOver(parts, parts.database())
-      await acts.discard(first, { reason: 'refunded', actor: 'ada' })
+      const [acts, by] = [await actsOver(parts, parts.database()), { reason: 'tidy', actor: 'ada' }]
+      await acts.discard(first, by)
+      // As in a retry of all dead calls, nobody asks to send this one despite the refund.
+      await acts.retry(second, by)
       await shop.wait(minute)
     }
     expect([await shop.served(), mailed]).toEqual([['refunded'], []])

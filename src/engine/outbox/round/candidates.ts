@@ -58,12 +58,14 @@ export async function lockDue(
           where e.order_id = o.order_id and e.destination = o.destination and e.sequence < o.sequence
             and e.state not in ('sent', 'canceled', 'discarded') and ${condition} limit 1), false)`
       : 'false'
-  const blocked = isBehind(`case when e.state = 'dead' then not (${isReturnedSql(s, 'e')}) else true end`)
+  const blocked = isBehind(
+    `case when e.state = 'dead' then not (${isReturnedSql(s, 'e')}) else true end`,
+  )
   const readAt = performance.now()
   const rows = await tx.query<OperationRow & Omit<Candidate, 'standing' | 'readAt'>>({
     text: `select ${operationColumns}, o.state = 'uncertain' as uncertain, o.attempts,
         o.while_states as "whileStates", o.next_attempt_at::text as "dueAt", ${blocked} as blocked,
-        (o.attempts > 0 or o.created_at < (select blocked_until from ${s}outbox_destinations where destination = $1)
+        (o.attempts > 0 or o.last_error is not null or o.created_at < (select blocked_until from ${s}outbox_destinations where destination = $1)
           or ${isBehind('e.last_error is not null')}) is true
           and ${codeSql('o.last_error', 'o.error_code')} is distinct from 'returned' as "isLate",
         extract(epoch from o.created_at)::double precision * 1000 as "recordedMs"
