@@ -45,6 +45,9 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
   )
 }
 
+/** Support must know which refund or message is still queued, or they would repeat it by hand. */
+const withoutError = (cause: string): string => cause.replace(/: .*/s, '.')
+
 /** Outside a sale's details, an error stays on the page that "Details" opens. */
 function Words({ of: problem }: { of: Problem }): ReactNode {
   const isPlain =
@@ -55,7 +58,10 @@ function Words({ of: problem }: { of: Problem }): ReactNode {
       {problem.title === undefined ? (
         <strong>{visibleText(problem.cause)}</strong>
       ) : isPlain ? (
-        <strong>{plainText(problem.title)}.</strong>
+        <>
+          <strong>{plainText(problem.title)}.</strong>
+          {problem.kind === 'operation' && ` ${plainText(withoutError(problem.cause))}`}
+        </>
       ) : (
         <>
           <strong>{worded(problem.title)}.</strong> {worded(problem.cause)}
