@@ -199,7 +199,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     onTestFinished(() => site.rows(`${migrate}; drop table shop.last`))
     for (let starts = 0; starts < 2; starts++)
       await expect(site.tick()).rejects.toThrow('hookledger migrate')
-    await site.expectFirst('cannot_start', /^Nothing is processed.+hookledger migrate/)
+    await site.expectFirst('cannot_start', /^This release processes nothing.+hookledger migrate/)
     expect(site.notifications).toHaveLength(1)
     expect((await site.cli('status')).code).toBe(1)
     await site.rows(migrate)

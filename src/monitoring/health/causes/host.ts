@@ -30,9 +30,10 @@ const migrate: Advice = {
 }
 
 /** By the error's code. */
-const startAdvice: Readonly<Record<string, Advice>> = {
+const startAdvice: Readonly<Record<string, Advice & { readonly title?: string }>> = {
   HKL_SCHEMA_MISSING: { ...migrate, reason: 'This database has no Hookledger schema.' },
-  HKL_SCHEMA_OLDER: migrate,
+  // The previous release may still be running.
+  HKL_SCHEMA_OLDER: { ...migrate, title: 'This release processes nothing' },
   HKL_SCHEMA_NEWER: {
     reason: 'A newer release has migrated the database.',
     action: 'Deploy that release.',
