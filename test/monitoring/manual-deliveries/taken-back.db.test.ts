@@ -417,6 +417,17 @@ describe('a sync that is the first to see a refund', () => {
     ])
   })
 
+  it('runs the same hooks if a partial refund was stored before', async () => {
+    const { shop, paymentIntent } = await unknownSale()
+    shop.stripe.refund({ paymentIntent, amount: 400 })
+    await shop.deliver()
+    expect(await hooksOfSync(shop)).toEqual([
+      ['paid', 'pack'],
+      ['refunded', 'pack'],
+    ])
+    expect(await hooksOfSync(shop)).toEqual([])
+  })
+
   it('takes back only the lines that were served earlier', () => {
     const pack = { product: 'pack', quantity: 1 }
     const refunded = { hook: 'refunded', items: [pack, pack] }

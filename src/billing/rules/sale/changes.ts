@@ -128,7 +128,7 @@ export class SaleChanges {
     this.#announce('refunded', id, { id, money: { ...cumulative, amount }, status: 'succeeded' })
   }
 
-  /** A sale that was withheld had no items when its partial refunds were recorded, so no hook has reported them. */
+  /** No hook has reported the refunds that were recorded while the sale had no items, as with an unknown price. */
   announceRefunds(): void {
     const { refunds, cumulative, currency } = this.#record
     const amounts = [

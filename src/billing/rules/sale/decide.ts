@@ -31,7 +31,7 @@ import {
   type EntitlementClaim,
   type Flag,
 } from '../../../engine/workflow/decision.ts'
-import { hasWithheldEffect, withheldEffect } from '../../../engine/workflow/define/built-in.ts'
+import { withheldEffect } from '../../../engine/workflow/define/built-in.ts'
 import { withExtras } from '../../../engine/workflow/define/extras.ts'
 import type { Name } from '../../../engine/workflow/order.ts'
 import type { DecideInput } from '../../../engine/workflow/workflow.ts'
@@ -303,9 +303,9 @@ function grant(
     for (const advance of advances) changes.reverseAdvance(advance)
   const given = givenFor(context, sale)
   if (given && isSuspended(catalogue, record, facts.disputes)) return
-  const resumes = !given && hasWithheldEffect(effects) && record.items.length === 0
+  const servesFirst = !given && !sale.imported && record.items.length === 0
   changes.addItems(event.source.name ?? '', given, advances)
-  if (resumes) changes.announceRefunds()
+  if (servesFirst) changes.announceRefunds()
 }
 
 /**
