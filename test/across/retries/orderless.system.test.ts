@@ -153,8 +153,9 @@ it("stops the slow retries of the app's own workflow at a dispute, until that is
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
 
-it("stops a replay of the app's own workflow after a refund, until it is replayed by id", async () => {
+it.each(['this', 'an earlier'])("stops a replay of a workflow that died under %s release, until it is replayed by id", async (which) => {
   const { shop, paymentIntent, repair } = await inOwnWorkflow('effect')
+  if (which !== 'this') await shop.pool.query('delete from event_failures')
   shop.stripe.refund({ paymentIntent })
   await shop.receive()
   repair()

@@ -29,7 +29,8 @@ const stopReasons = {
 
 /**
  * A redelivery and a replay reset the attempts, and still count as retries. Only a replay by id of a stopped event does
- * not, so that an operator can run its handler. An event that died under an earlier release has no row of failures.
+ * not, so that an operator can run its handler. An event that died under an earlier release has no row of failures, so
+ * its decision tells it from one that has only waited.
  */
 export async function stoppedHandlers(
   s: string,
@@ -49,13 +50,16 @@ export async function stoppedHandlers(
   )
   if (events.length === 0) return new Map()
   const rows = await tx.query<{ stop: Stop | null }>({
-    text: `select case when not has_failed and (f.retry_until = ${overruledSql} or f.event_key is null and not is_plain) then null
-        when not has_handler and f.event_key is null then null
+    text: `select case when not has_failed and (f.retry_until = ${overruledSql} or not is_known and not is_plain) then null
+        when not has_handler and not is_known then null
         when takes_money and coalesce(${s}is_payment_returned(key, null), f.is_returned) then 'returned'
         when has_handler and is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
       from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[], $5::boolean[], $6::boolean[])
         with ordinality as k(key, takes_money, is_slow, has_failed, is_plain, has_handler, place)
-      left join lateral (select * from ${s}event_failures where event_key = key offset 0) f on true order by place`,
+      left join lateral (select * from ${s}event_failures where event_key = key offset 0) f on true
+      cross join lateral (select f.event_key is not null or exists (
+        select from ${s}ledger_decisions d where d.event_key = key and not d.final and d.kind = 'dead' offset 0) as is_known) h
+      order by place`,
     values: [
       events.map(({ key }) => String(key)),
       events.map(({ source }) => traitsOf(baseProvider(source.provider))?.takesMoney !== false),
