@@ -195,6 +195,9 @@ begin
   where e.event_key = key and (r.kind = 'paid' or of_order is not null);
   select array_agg(distinct k.payment_id), max(k.amount) into payments, paid from (
     select f.payment_id, f.amount from /* schema */event_failures f where f.order_id = of_order
+    -- An event that died under an earlier release has no row of failures.
+    union all select d.evidence ->> 'payment', x.amount from /* schema */inbox_dead x join /* schema */ledger_decisions d using (event_key)
+      where x.event_key = key and x.order_id = of_order and not d.final
     union all select p.payment_id, p.amount from /* schema */ledger_payments p where p.order_id = of_order) k
   where k.payment_id is not null and (own.payment is null or k.payment_id = own.payment);
   if own.kind = 'paid' then paid := coalesce(own.amount, paid); end if;

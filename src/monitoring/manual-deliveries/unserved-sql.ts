@@ -122,7 +122,7 @@ function withholdsSql(s: string): string {
 
 /**
  * A subscription that cannot start is the same purchase as its failing sale. The events of a sale without an order
- * share the id of its payment or invoice.
+ * share the id of its payment or invoice. No retry notices the refund of a sale that died under an earlier release.
  */
 function failingSql(s: string): string {
   const payment = `coalesce((select max(id) from unnest(x.sale_ids) id where id ~ '^(pi|in)_'), x.sale_ids[1], x.event_key::text)`
@@ -134,7 +134,8 @@ function failingSql(s: string): string {
     from (select *, event_key in (select event_key from dead_problems where is_settled) as is_settled from failures
       where event_key not in (select event_key from dead_problems where is_answer)) x
     cross join lateral (select * from ${s}inbox_events where event_key = x.event_key offset 0) e
-    where ${withholdsSql(s)}
+    where case when ${withholdsSql(s)} then exists (select from ${s}event_failures f where f.event_key = x.event_key offset 0)
+      or coalesce(${s}is_payment_returned(x.event_key, null), ${s}is_payment_returned(x.event_key, x.order_id)) is not true end
     window purchase as (partition by coalesce(x.parent_id, x.order_id, (e.source_id || ' ' || ${payment}) collate "C"))`
 }
 

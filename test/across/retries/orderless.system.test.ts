@@ -153,20 +153,23 @@ it("stops the slow retries of the app's own workflow at a dispute, until that is
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
 
-it.each(['this', 'an earlier'])("stops a replay of a workflow that died under %s release, until it is replayed by id", async (which) => {
-  const { shop, paymentIntent, repair } = await inOwnWorkflow('effect')
-  if (which !== 'this') await shop.pool.query('delete from event_failures')
-  shop.stripe.refund({ paymentIntent })
-  await shop.receive()
-  repair()
-  const [key] = await shop.column('select event_key from inbox_dead')
-  for (const target of ['--failed', `event:${key}`]) {
-    expect(await shop.served()).toEqual([])
-    await release.run(shop.instance(release), `replay ${target} --reason fixed`)
-    await shop.cron()
-  }
-  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
-})
+it.each(['this', 'an earlier'])(
+  'stops a replay of a workflow that died under %s release, until it is replayed by id',
+  async (which) => {
+    const { shop, paymentIntent, repair } = await inOwnWorkflow('effect')
+    if (which !== 'this') await shop.pool.query('delete from event_failures')
+    shop.stripe.refund({ paymentIntent })
+    await shop.receive()
+    repair()
+    const [key] = await shop.column('select event_key from inbox_dead')
+    for (const target of ['--failed', `event:${key}`]) {
+      expect(await shop.served()).toEqual([])
+      await release.run(shop.instance(release), `replay ${target} --reason fixed`)
+      await shop.cron()
+    }
+    expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+  },
+)
 
 it.each([
   ['its effect has failed once', 'effect', { failsMs: 0 }],

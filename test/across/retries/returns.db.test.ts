@@ -5,6 +5,7 @@
 import * as hookledger from 'hookledger'
 import { describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
+import { unservedSql } from '../../../src/monitoring/manual-deliveries/unserved-sql.ts'
 import { actsOver } from '../../../src/operator/outbox/controls.ts'
 import { replayEvent, replayKeys } from '../../../src/recovery/repair/replay/replay.ts'
 import { kinds, shopOptions } from './config.ts'
@@ -349,4 +350,45 @@ it('withholds a released call again if a second refund comes before its turn', a
   await shop.repair()
   await shop.wait(2 * hour, 30 * minute)
   expect([await deliveries(shop), mailed]).toEqual([0, []])
+})
+
+describe('a sale that died under an earlier release', () => {
+  async function refundedSale(kind) {
+    const shop = await open(kind)
+    const { paymentIntent } = await shop.failSale()
+    await shop.pool.query('delete from event_failures')
+    const db = partsOf(shop.app).database()
+    const unserved = () => db.query({ text: unservedSql(db.schema) })
+    expect(await unserved()).toHaveLength(1)
+    const refund = shop.stripe.refund({ paymentIntent })
+    await shop.receive()
+    return { shop, db, unserved, refund }
+  }
+
+  it.each([
+    ['companion', 'replay'],
+    ['companion', 'reconciliation'],
+    ['fulfill', 'replay'],
+  ])('delivers nothing for %s after a refund and a %s', async (kind, how) => {
+    const { shop, db } = await refundedSale(kind)
+    await shop.cron()
+    await shop.repair()
+    const [id] = await shop.column(`select event_id from webhook_inbox where state = 'dead'`)
+    if (how === 'replay') await replayEvent(db, { id }, { reason: 'fixed', actor: 'ada' })
+    else await shop.app.reconcile({ deep: true })
+    await shop.wait(2 * minute)
+    expect(await shop.served()).not.toContain('paid')
+    expect(await shop.column('select state from orders')).toEqual(['refunded'])
+  })
+
+  it.each(['handler', 'fulfill', 'inTransaction'])(
+    'is not unserved while the refund of %s stands',
+    async (kind) => {
+      const { shop, unserved, refund } = await refundedSale(kind)
+      expect(await unserved()).toEqual([])
+      shop.stripe.failRefund(refund.id)
+      await shop.receive()
+      expect(await unserved()).toHaveLength(1)
+    },
+  )
 })

@@ -279,7 +279,7 @@ const consoleRights: readonly Right[] = [
   ...creditReads,
   ...usageReads,
   ...sessions,
-  ...execute('sequences_behind()', 'database_identity()'),
+  ...execute('sequences_behind()', 'database_identity()', 'is_payment_returned(bigint, text)'),
   ...onTables({ installation: 'select (one_row, installation_id, environment, created_at)' }),
 ]
 
