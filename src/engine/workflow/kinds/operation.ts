@@ -265,7 +265,7 @@ const stoppedAdvice: Partial<Record<FailureCode, string>> = {
 }
 
 export const returnedCallAdvice =
-  'It is not sent unless, within three days, the refund fails or you win the dispute. If the buyer is owed nothing, discard it, as with hookledger outbox discard. To send it anyway, retry this one operation.'
+  'It is not sent unless, within three days, the refund fails or you win the dispute. Once the refund has succeeded or the dispute is lost, discard it, as with hookledger outbox discard. To send it anyway, as after a later win, retry this one operation.'
 
 export const retriesContinue =
   'Retries continue for three days, or for orders and billing until they succeed, and this closes when one does.'
