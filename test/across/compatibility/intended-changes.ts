@@ -50,6 +50,8 @@ export const changedResults: RegExp[] = [
   /Plan a repair to refund the payment or to accept it.* became .*Plan a repair to refund/,
   /(Refund or cancel one of the two|Refund the difference|Find or create the order).* became .*\1/,
   /^GET \/api\/overview \.output\.todo\[\d+\]\.text: "Unknown price /,
+  // The advice for a failing call says to discard it first if its work was done by hand.
+  /Fix the afterCommit hook and deploy.* became .*Fix the afterCommit hook and deploy/,
   // Unserved sales are the rows of one list, and come first. It also has the sale that names no user.
   /^GET \/api\/orders\/\S+ \.output\.unserved: true became \{/,
   /^GET \/api\/overview \.output\.unserved\.(count|orders|events|items\[[0-4]\]\.\S+): /,
