@@ -22,8 +22,8 @@ export interface Candidate {
   /** When it was recorded, in milliseconds since 1970 by the database's clock. */
   readonly recordedMs: number
   /**
-   * An earlier operation of its order is not finished, and this destination takes them in sequence. One that a refund
-   * or dispute withholds does not count, because the call that reports that would wait for ever.
+   * An earlier operation of its order is not finished, and this destination takes them in sequence. An operation that
+   * a refund or dispute withholds blocks nothing. Otherwise `afterCommit.refunded` would wait for a `paid` that never runs.
    */
   readonly blocked: boolean
   /** It has failed, or waits for an outage or a failed call. False if an operator sends it despite a refund. */
