@@ -22,6 +22,14 @@ beforeAll(async () => {
 
 afterAll(() => project.remove())
 
+/** A fetch that the provider refuses opens a problem and is retried without end, so its event may stay pending. */
+async function isSettled(pool) {
+  if (await isQuiet(pool, 'hookledger')) return true
+  const { rows } = await pool.query(`select bool_and(f.told is true) as reported
+    from hookledger.webhook_inbox i left join hookledger.fetches f using (order_id) where i.state = 'pending'`)
+  return rows[0].reported === true
+}
+
 /** Runs `hookledger start` with the project's configuration, on a new database. */
 async function start({ reconciles = false, hasCatalogue = true, createTables = undefined } = {}) {
   const database = await createTestDatabase()
@@ -63,7 +71,7 @@ async function start({ reconciles = false, hasCatalogue = true, createTables = u
     webhookUrl: `${url}/webhooks/stripe`,
     pool,
     stripe,
-    settle: () => vi.waitUntil(() => isQuiet(pool, 'hookledger'), 60_000),
+    settle: () => vi.waitUntil(() => isSettled(pool), 60_000),
     // Most cases allow a reconciliation run, but their result must not depend on one.
     reconcile: async () => reconciles && project.run([cli, 'reconcile', '--deep'], env),
     run: (script, input) => project.run([process.execPath, script, JSON.stringify(input)], env),
