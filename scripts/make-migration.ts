@@ -14,7 +14,7 @@ import {
 } from './sql-definitions.ts'
 
 /** The last migration of the newest release. */
-const released = 102
+const released = 123
 
 const begin = '-- Generated from sql/ by "npm run migration". Edit the definitions there.\n'
 const end = '-- End of the generated section.\n'
