@@ -109,7 +109,7 @@ async function main(): Promise<number> {
       prepared: { type: 'boolean', default: false },
       events: { type: 'string' },
       only: { type: 'string' },
-      releases: { type: 'string', default: '0.12.0' },
+      releases: { type: 'string', default: '0.13.0' },
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       backlog: { type: 'string' },

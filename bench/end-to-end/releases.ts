@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 
 export const commits: Readonly<Record<string, string>> = {
   '0.12.0': 'dafde21e',
+  '0.13.0': '1218b0b8',
 }
 
 /** Returns the app's entry file. The build is kept between runs. */

@@ -1,4 +1,4 @@
-/** Buyers whom the owner has served by hand on a release are not served again after an upgrade. */
+/** An upgrade serves the buyers whose sale has failed, unless the owner has served them by hand or refunded them. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
@@ -9,8 +9,8 @@ import { remoteEnv, startRemoteApp } from './remote-app.ts'
 
 const config = ['--config', 'test/across/compatibility/remote.config.js']
 
-/** The shop runs on the release, where its first failure is a dead letter. `upgrade` also corrects its code. */
-async function openBrokenShop(version, kind) {
+/** The shop runs on the release, where its first failure is a dead letter by default. The upgrade also corrects its code. */
+async function openBrokenShop(version, kind, limits = { maxAttempts: 1 }) {
   const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
@@ -18,27 +18,42 @@ async function openBrokenShop(version, kind) {
   const served = await serveStripeDouble(stripe)
   onTestFinished(() => served.close())
   const source = { signingSecrets: [secret], apiKey: 'sk_test_a', apiBase: served.url }
-  const env = (isBroken) =>
-    remoteEnv(database.url, { source, limits: { maxAttempts: 1 }, [kind]: { isBroken } })
+  const env = (isBroken) => remoteEnv(database.url, { source, limits, [kind]: { isBroken } })
   const pool = database.pool({ options: '-c search_path=hookledger' })
   const column = async (text) => (await pool.query({ text, rowMode: 'array' })).rows.flat()
   await pool.query(checkoutTables)
   await runCliIn(released, ['migrate', ...config], env(true))
   const old = startRemoteApp(released, env(true))
+  async function deploy() {
+    await old.kill()
+    await runCliIn(current, ['migrate', ...config], env(false))
+    return startRemoteApp(current, env(false))
+  }
   return {
     column,
     old,
+    deploy,
     cli: (...args) => runCliIn(released, [...args, ...config], env(true)),
     buy(email) {
       const { id: price } = stripe.createPrice({ unitAmount: 4900 })
       const { id } = stripe.createSession({ lines: [{ price }] })
-      return { id, events: stripe.hold(() => stripe.completeSession(id, { email })).events }
+      const { events } = stripe.hold(() => stripe.completeSession(id, { email }))
+      const completed = events.find(({ type }) => type === 'checkout.session.completed')
+      return { id, events, completed }
+    },
+    refund({ completed }) {
+      const paymentIntent = completed.data.object.payment_intent
+      return stripe.hold(() => stripe.refund({ paymentIntent })).events
+    },
+    /** Makes the quick and the slow retries due, and lets the app run them. */
+    async retry(app) {
+      await pool.query(`update inbox_delayed set due_at = now();
+        update event_failures set first_at = first_at - interval '2 hours', tried_at = tried_at - interval '2 hours', probed_at = null`)
+      await app.call('runOnce')
     },
     /** Replays the failed events, delivers every webhook of these sales, and returns who was served. */
     async upgrade(sales) {
-      await old.kill()
-      await runCliIn(current, ['migrate', ...config], env(false))
-      const app = startRemoteApp(current, env(false))
+      const app = await deploy()
       await runCliIn(current, ['replay', '--failed', '--reason', 'fixed', ...config], env(false))
       for (const { events } of sales) await app.call('receive', events)
       await app.call('runOnce')
@@ -90,5 +105,28 @@ it.each(since('0.12.0'))(
     await cli('payments', 'delivered', sales[0].id, '--handler')
 
     expect(await upgrade(sales)).toEqual(['waiting@example.com'])
+  },
+)
+
+it.each(
+  since('0.13.0').flatMap((version) => [
+    [version, 'handler'],
+    [version, 'checkout'],
+  ]),
+)(
+  'continues the slow retries of %s with a %s, and withholds a refunded sale',
+  async (version, kind) => {
+    const { old, buy, refund, retry, deploy, column } = await openBrokenShop(version, kind, {})
+    const [kept, refunded] = [buy('fulfill@example.com'), buy('fulfill@example.com')]
+    await old.call('receive', [...kept.events, ...refunded.events])
+    for (let attempt = 0; attempt < 12; attempt++) await retry(old)
+    expect(await column('select count(*)::int from inbox_dead')).toEqual([2])
+    await old.call('receive', refund(refunded))
+    await old.call('runOnce')
+
+    const app = await deploy()
+    for (let attempt = 0; attempt < 4; attempt++) await retry(app)
+    const id = kind === 'handler' ? kept.completed.id : kept.id
+    expect(await column('select id from public.downloads')).toEqual([id])
   },
 )

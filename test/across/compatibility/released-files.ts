@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createHookledgerDatabase } from '../../support/hookledger-database.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
-import { checkOutRelease, runCliIn, runIn, runShopCli } from './released.ts'
+import { checkOutRelease, runCliIn, runIn, runShopCli, since } from './released.ts'
 
 const shop = 'test/across/compatibility/hookledger.config.js'
 
@@ -63,7 +63,7 @@ export function testFilesOf(version) {
       update entitlements set quantity = 9 where order_id = 'seats';
       update entitlements set active = false where order_id = 'planned';
       update ledger_payments set amount = 1 where order_id = 'amount'`)
-    await reconcile(released)
+    await reconcile(released, ...(since('0.13.0').includes(version) ? ['--unserved'] : []))
 
     const [planned] = await findings(`state = 'open' and order_id = 'planned'`)
     const plan = join(files, 'plan.json')

@@ -23,6 +23,7 @@ export const releases = {
   '0.10.0': '61118ba1',
   '0.11.0': '1b321e78',
   '0.12.0': 'dafde21e',
+  '0.13.0': '1218b0b8',
 }
 
 const versions = Object.keys(releases)
