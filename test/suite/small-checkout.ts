@@ -36,8 +36,9 @@ const files = {
   'package.json': { ...versioned, type: 'module', exports: {}, scripts: { generate: 'true' } },
   'tsconfig.json': { compilerOptions: {} },
   'package-lock.json': { ...versioned, packages: { '': versioned, pg: { version: '1.0.0' } } },
+  // All checkouts share node_modules, where Vitest's cache would order their files by the times of earlier runs.
   'vitest.config.ts': `import { parentReporter } from './scripts/checks/reporter.ts'
-export default { test: { reporters: ['dot', parentReporter()] } }`,
+export default { test: { cache: false, reporters: ['dot', parentReporter()] } }`,
   'src/base/core/version.ts': "export const version: string = '1.0.0'\n",
   'migrations/0012_last.sql': '',
   'scripts/make-migration.ts': 'const released = 9\n',
