@@ -188,8 +188,14 @@ test.each(sampled(1, [...allSettings]))(
     configure({ billing: { products, ...subscription }, source, subject })
     await using target = await start({ reconciles: true })
     await target.pool.query(backdateSql)
-    for (const each of subscriptionCases)
-      if (JSON.stringify(each.settings ?? {}) === text) await playCase(each, target)
+    for (const each of subscriptionCases) {
+      if (JSON.stringify(each.settings ?? {}) !== text) continue
+      await playCase(each, target)
+      if (each.name !== 'key-of-other-account') continue
+      // That case accepts a problem instead, but a wrong key must not end anyone's access.
+      const held = `select entitlement, quantity::int from hookledger.current_entitlements where subject = 'org:144'`
+      expect((await target.pool.query(held)).rows).toEqual([{ entitlement: 'pro', quantity: 1 }])
+    }
   },
 )
 
